@@ -1,4 +1,4 @@
-/* Heap memory for the copies of a request, entry or reply on its way. In lockstepd, a large block that does not
+/* Heap memory for the copies of a request or entry on its way. In lockstepd, a large block that does not
  * fit into memory is a mapped file instead (cmd/lockstepd/node/limits/swap.h). Such a block is passed to `free` and
  * `realloc` like any other, but not to a shared library that frees it. Any thread. */
 #ifndef LOCKSTEP_BASE_SWAPPABLE_H

@@ -39,6 +39,9 @@ static inline char *resp_buffer_reserve(struct resp_buffer *b, size_t len)
     }
     return resp_buffer_grow(b, len);
 }
+/* For requests on their way between nodes: a large buffer may be swapped (base/swappable.h). */
+char *resp_buffer_reserve_swappable(struct resp_buffer *b, size_t len);
+void resp_buffer_append_swappable(struct resp_buffer *b, const void *data, size_t len);
 
 /* --- Reader: requests ------------------------------------------------------------------------------------------- */
 struct resp_limits {

@@ -1,4 +1,5 @@
 #include "base/array.h"
+#include "base/number.h"
 #include "base/swappable.h"
 #include "net/resp.h"
 
@@ -11,6 +12,8 @@
 #define FIRST_BYTES 512u
 /* A buffer doubles up to this size. Then it grows by an eighth, since its capacity counts against memory limits. */
 #define DOUBLED_BYTES_MAX (16u * 1024 * 1024)
+/* For one piece of this size or more, it grows to at most an eighth above its need. */
+#define LARGE_BYTES ((size_t)1024 * 1024)
 
 void resp_buffer_init(struct resp_buffer *b)
 {
@@ -23,7 +26,7 @@ void resp_buffer_fini(struct resp_buffer *b)
     memset(b, 0, sizeof(*b));
 }
 
-char *resp_buffer_grow(struct resp_buffer *b, size_t len)
+static char *grow(struct resp_buffer *b, size_t len, bool is_swappable)
 {
     assert(b->len <= b->capacity);
     if (b->failed || len > SIZE_MAX / 4 - b->len) {
@@ -42,7 +45,10 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
     while (capacity < b->len + len) {
         capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
     }
-    char *data = swappable_realloc(b->data, b->len, capacity);
+    if (len >= LARGE_BYTES) {
+        capacity = min_u64(capacity, b->len + len + (b->len + len) / 8);
+    }
+    char *data = is_swappable ? swappable_realloc(b->data, b->len, capacity) : realloc(b->data, capacity);
     if (data == NULL) {
         b->failed = true;
         return NULL;
@@ -50,6 +56,23 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
     b->data = data;
     b->capacity = capacity;
     return b->data + b->len;
+}
+
+char *resp_buffer_grow(struct resp_buffer *b, size_t len)
+{
+    return grow(b, len, false);
+}
+
+char *resp_buffer_reserve_swappable(struct resp_buffer *b, size_t len)
+{
+    return b->capacity - b->len >= len ? resp_buffer_reserve(b, len) : grow(b, len, true);
+}
+
+void resp_buffer_append_swappable(struct resp_buffer *b, const void *data, size_t len)
+{
+    if (len > 0 && resp_buffer_reserve_swappable(b, len) != NULL) {
+        resp_buffer_append(b, data, len);
+    }
 }
 
 void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len)

@@ -4,16 +4,23 @@ the system ends a node that passes its own."""
 import collections
 import concurrent.futures
 import contextlib
+import os
 import socket
+import subprocess
+import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
+import privileges
 from cgroups import memory_cgroups
 from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
 from harness import Skip, expect, expect_equal, test
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, VALUE_BYTES, Command, account, limited, need_real_sizes
 from test_memory_bursts import burst
-from test_memory_traffic import FLAGS, GROUPS, SET_OFTEN, await_catching_up, filled, full_small_shard
+from test_memory_traffic import (FLAGS, GROUPS, SET_OFTEN, await_catching_up, expect_only_small_writes, filled,
+                                 full_small_shard)
+from test_spares import wait_log
 
 LARGEST = b"v" * VALUE_BYTES
 
@@ -31,6 +38,20 @@ def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None) ->
         cluster = limited(Cluster(len(mib), regions=["eu"], flags=FLAGS), wrapper)
         with filled(cluster, min(mib), groups, leaders) as nodes:
             yield nodes
+
+
+@contextlib.contextmanager
+def follower_on_own_disk(mib: int, groups: str) -> Iterator[tuple[Node, Node, str]]:
+    """Gives the leader, the small follower, and the mount point of its file system of 2 GiB."""
+    need_real_sizes()
+    privileges.require(privileges.FREEZE)
+    with tempfile.TemporaryDirectory() as mount, contextlib.ExitStack() as stack:
+        subprocess.run(["sh", "-ec", privileges.MOUNT_IMAGE, mount], check=True)
+        stack.callback(subprocess.run, ["umount", mount], check=True)
+        cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), stack.enter_context(memory_cgroups([2048, 2048, mib])))
+        cluster.nodes[2].dir = mount + "/node-3"
+        leader, _, small = stack.enter_context(filled(cluster, mib, groups))
+        yield leader, small, mount
 
 
 def at_each_leader(nodes: list[Node], groups: str, n: int, command: Callable[[str], Command]) -> collections.Counter[str]:
@@ -83,6 +104,36 @@ def a_tiny_follower_takes_the_largest_write() -> None:
         expect_equal(burst(leader, "z", 3, lambda _: ("SET", "large", LARGEST)), {"OK": 3}, "the replies")
         await_catching_up(small, leader)
         expect_swapped(small)
+
+
+@test
+def a_full_follower_whose_disk_hangs_passes_large_values_on() -> None:
+    value = b"v" * (6 * MIB)
+    with follower_on_own_disk(192, "zabc") as (leader, small, mount):
+        subprocess.run(["fsfreeze", "--freeze", mount], check=True)
+        try:
+            with small.client(30) as client:
+                expect_equal(client.call("SET", "large", value), "OK", "the reply")
+                expect(client.call("GET", "large") == value, "the value differs")
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", mount], check=True)
+        await_catching_up(small, leader)
+
+
+@test
+def a_follower_whose_disk_is_nearly_full_bounds_the_size_of_writes() -> None:
+    with follower_on_own_disk(96, "z") as (leader, small, mount):
+        stat = os.statvfs(mount)
+        subprocess.run(["fallocate", "--length", str(stat.f_bavail * stat.f_frsize - 230 * MIB), mount + "/other"],
+                       check=True)
+        wait_log(small, "can't swap large entries (its disk has too little free space)")
+        wait_for(lambda: any(b"no-swap-at-node-3" in path.read_bytes() for path in Path(leader.files).glob("wal-*")),
+                 what="node 3 to tell the others")
+        wait_for(lambda: "TRYAGAIN" in burst(leader, "z", 1, lambda _: ("DEL", b"k" * (15 * MIB))), what="the bound")
+        expect_only_small_writes(leader, "TRYAGAIN", lambda n: ("SET", "large", b"v" * n))
+        os.remove(mount + "/other")
+        wait_for(lambda: "OK" in burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST)), what="the bound to go")
+        await_catching_up(small, leader)
 
 
 @test

@@ -53,12 +53,12 @@ def filled(cluster: Cluster, least_mib: int, groups: str, leaders: list[int] | N
         yield cluster.nodes
 
 
-def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None,
-               flags: tuple[str, ...] = ()) -> contextlib.AbstractContextManager[list[Node]]:
+def full_nodes(mib: list[int], groups: str,
+               leaders: list[int] | None = None) -> contextlib.AbstractContextManager[list[Node]]:
     need_plain_peaks()
     sizes = "".join(f'*"/node-{i + 1} "*) bytes={size * MIB};; ' for i, size in enumerate(mib))
     wrapper = f'case " $* " in {sizes}esac; export bytes; ' + CGROUP.format("$bytes")
-    return filled(limited(Cluster(len(mib), regions=["eu"], flags=[*FLAGS, *flags]), wrapper), min(mib), groups, leaders)
+    return filled(limited(Cluster(len(mib), regions=["eu"], flags=FLAGS), wrapper), min(mib), groups, leaders)
 
 
 def write_to_all(leader: Node, n: int, mib: int) -> None:
@@ -99,8 +99,8 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 
 @test
-def without_overcommit_the_writes_of_all_groups_fit_at_once() -> str:
-    with full_nodes([256] * 3, "zabcde", [1, 2, 3] * 2, ("--maxmemory-overcommit", "no")) as nodes:
+def without_swap_the_writes_of_all_groups_fit_at_once() -> str:
+    with full_nodes([256] * 3, "zabcde", [1, 2, 3] * 2) as nodes:
         expect_only_small_writes(nodes[0], "TRYAGAIN", lambda n: ("SET", "large", b"v" * n))
         replies = burst(nodes[0], "zabcde", 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 170))
         expect_equal(replies, {"OOM": 6}, "replies to scripts whose effects fill several entries")

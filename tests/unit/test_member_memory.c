@@ -33,6 +33,7 @@ static struct config config;
 static uint32_t feature_level;
 static bool has_settings;
 static uint64_t tier_bytes[4]; /* by the ID of the node */
+static unsigned node_without_swap;
 static struct merge_memory merge_memory;
 
 unsigned node_groups(const struct node *node)
@@ -136,6 +137,11 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
 {
     (void)executor;
     return 0;
+}
+uint64_t replica_leader(const struct replica *replica)
+{
+    (void)replica;
+    return 1;
 }
 bool replica_is_leader(const struct replica *replica)
 {
@@ -244,7 +250,8 @@ bool store_setting_find(const struct store *store, const char *name, struct stor
         return has_settings;
     }
     if (sscanf(name, "no-swap-at-node-%u", &id) == 1) {
-        return false;
+        *setting = (struct store_setting){.type = STORE_SETTING_NUMBER, .value = {strcpy(value, "1"), 1}};
+        return id == node_without_swap;
     }
     const bool is_tier = sscanf(name, "tier-bound-of-node-%u", &id) == 1;
     ck_assert(is_tier || sscanf(name, "data-bound-of-node-%u", &id) == 1);
@@ -271,6 +278,21 @@ START_TEST(the_smallest_voter_of_all_groups_counts)
     ck_assert_uint_eq(safe_mb(2, 1), 100);
     ck_assert_uint_eq(safe_mb(1, 2), 100);
     ck_assert_uint_eq(safe_mb(3, 2), 200);
+}
+END_TEST
+
+START_TEST(a_learner_that_cannot_swap_counts)
+{
+    struct node_memory memory = {.members.own = {.id = 3, .bytes = 300 * MB}};
+
+    groups[0].voter = 3;
+    memory.budget.n_groups = n_groups = 1;
+    node_memory_follow(&memory);
+    ck_assert(!memory.least.lacks_swap);
+    node_without_swap = 2;
+    node_memory_follow(&memory);
+    ck_assert(memory.least.lacks_swap);
+    node_without_swap = 0;
 }
 END_TEST
 
@@ -548,6 +570,7 @@ int main(void)
 
     suite_add_tcase(suite, tests);
     tcase_add_test(tests, the_smallest_voter_of_all_groups_counts);
+    tcase_add_test(tests, a_learner_that_cannot_swap_counts);
     tcase_add_test(tests, data_from_before_the_default_limit_raises_it);
     tcase_add_test(tests, a_scratch_disk_adds_room_only_for_values_that_every_voter_can_spill);
     tcase_add_test(tests, one_group_may_take_most_and_gives_way_to_others);

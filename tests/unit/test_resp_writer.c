@@ -167,6 +167,15 @@ START_TEST(a_large_buffer_is_given_back_when_cleared)
 }
 END_TEST
 
+START_TEST(a_large_reply_counts_for_little_more_than_its_size)
+{
+    const size_t bytes = (size_t)8 << 20;
+
+    ck_assert_ptr_nonnull(resp_buffer_reserve(&out, bytes + 16));
+    ck_assert_uint_le(out.capacity, bytes + bytes / 7);
+}
+END_TEST
+
 START_TEST(an_impossible_size_fails_and_stays_failed)
 {
     ck_assert_ptr_null(resp_buffer_reserve(&out, SIZE_MAX / 2));
@@ -196,6 +205,7 @@ int main(void)
     tcase_add_test(tcase, bools_by_protocol);
     tcase_add_test(tcase, verbatim_by_protocol);
     tcase_add_test(tcase, a_large_buffer_is_given_back_when_cleared);
+    tcase_add_test(tcase, a_large_reply_counts_for_little_more_than_its_size);
     tcase_add_test(tcase, an_impossible_size_fails_and_stays_failed);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -2,9 +2,7 @@
 #include "cmd/lockstepd/node/limits/swap.h"
 
 #include <check.h>
-#include <errno.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/resource.h>
 
 #include "base/swappable.h"
@@ -14,16 +12,16 @@
 
 static bool is_short;
 
-static bool is_wanted_cb(void *ctx, uint64_t bytes)
+static enum swap_need need_cb(void *ctx, uint64_t bytes)
 {
     (void)ctx, (void)bytes;
-    return is_short;
+    return is_short ? SWAP_NEEDED : SWAP_NEEDLESS;
 }
 
 static void setup(void)
 {
     is_short = true;
-    swap_start(&(struct swap_config){.dir = ".", .is_wanted = is_wanted_cb});
+    swap_start(&(struct swap_config){.dir = ".", .need = need_cb});
 }
 
 static void expect_on_heap(size_t bytes)
@@ -84,10 +82,11 @@ END_TEST
 
 START_TEST(without_space_a_block_is_on_the_heap)
 {
-    (void)signal(SIGXFSZ, SIG_IGN);
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){LARGE, LARGE}), 0);
+    ck_assert_ptr_null(swap_obstacle(LARGE));
+    ck_assert_ptr_nonnull(swap_obstacle(2 * LARGE));
     expect_on_heap(2 * LARGE);
-    ck_assert_int_eq(swap_stats().error, EFBIG);
+    ck_assert_ptr_nonnull(swap_obstacle(LARGE));
 }
 END_TEST
 

@@ -185,8 +185,7 @@ static const struct config_option options[] = {
      "what is safe with the memory that each of the nodes may use, up to 70 % of it, for all groups together."},
     {"maxmemory-overcommit", CONFIG_BOOL, FIELD(maxmemory_overcommit), 0, 0, "yes", CONFIG_CLUSTER,
      "yes: maxmemory and maxmemory-clients hold even if the nodes can't safely hold so much, as after groups were "
-     "added. no: they can only lower their defaults, and where a voter can't swap, a write must fit beside one of "
-     "each other group."},
+     "added. no: they can only lower their defaults."},
     {"requirepass", CONFIG_PASSWORD, FIELD(password), 0, 0, "", CONFIG_NODE,
      "Password of the user default (AUTH). CONFIG SET changes it on all nodes. In the configuration of a node it "
      "counts until the cluster has one. A node keeps only its SHA-256, with a # before it, and takes that, too. \"\": "
@@ -212,7 +211,7 @@ static const struct config_option options[] = {
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
      "Memory for requests and unread replies of all clients together. Above it, the client that uses most is "
      "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more; down to "
-     "a sixteenth if the data leaves no more. A higher value holds until the node is about to run out of memory."},
+     "a sixteenth if the data leaves no more. A higher value holds up to what the node has left."},
     {"wal-segment-size", CONFIG_SIZE64, FIELD(wal_segment_bytes), MIB, 4 * GIB, "16mb", CONFIG_FIXED,
      "Size of one file of the log. A value above 1gb counts as 1gb. Files are larger if max-entry-size is, or when a "
      "larger entry comes."},

@@ -231,7 +231,7 @@ static bool take_data(struct tunnel *t, const struct wire_item *item, const uint
     }
     t->received += item->len;
     if (t->ops != NULL) {
-        resp_buffer_append(&t->in, data, item->len);
+        resp_buffer_append_swappable(&t->in, data, item->len);
         tunnel_wake(t);
     }
     return true;

@@ -279,7 +279,7 @@ const char *upstream_send(struct upstream *u, struct routed *r)
         trace_await(routed_trace(r), &u->traces, ++u->n_timed);
     }
     send_head(u, r->input.head);
-    resp_buffer_append(&u->tunnel->out, r->body, r->input.head.len);
+    resp_buffer_append_swappable(&u->tunnel->out, r->body, r->input.head.len);
     if (u->queue->input_ended) {
         send_input_ended(u, (r->input.flags & ROUTER_BLOCKS) != 0);
     }

@@ -48,15 +48,16 @@ static void evict(struct session *s)
 void client_memory_evict(void *ctx)
 {
     struct sessions *owner = ctx;
+    const uint64_t limit = config_maxmemory_clients(owner->config);
     size_t most;
 
     while (is_crowded(owner) && (most = largest(owner)) > 0) {
         for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
             if (!s->settings.no_evict && conn_counted(s->conn) >= most - most / 32 && is_crowded(owner)) {
                 node_log(owner->node, 1,
-                         "all clients together use more memory than maxmemory-clients (%llu MB): disconnecting %s, "
-                         "which uses %llu MB",
-                         (unsigned long long)(config_maxmemory_clients(owner->config) >> 20), conn_peer_name(s->conn),
+                         "all clients together use more memory than %s (%llu MB): disconnecting %s, which uses %llu MB",
+                         limit < owner->config->maxmemory_clients ? "this node has left for them" : "maxmemory-clients",
+                         (unsigned long long)(limit >> 20), conn_peer_name(s->conn),
                          (unsigned long long)(conn_counted(s->conn) >> 20));
                 evict(s);
             }

@@ -29,9 +29,10 @@ struct account {
     uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
-    /* The next two follow from the memory of all voters; 0: there is no bound. */
+    /* The next three follow from the memory of all voters; 0: there is no bound. */
     uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
-    uint64_t write_max;                     /* the largest write, or effects of a script */
+    uint64_t write_max;                     /* the largest write */
+    uint64_t effects_max;                   /* the largest effects of a script, which may fill several entries */
     unsigned n_links;                       /* the nodes to which this one sends its writes */
     bool swaps;                             /* copies of entries go to files if they don't fit (base/swappable.h) */
     struct store_interpreters interpreters; /* those of all groups. The account sets their limit */

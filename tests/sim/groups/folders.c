@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/node/dir_claim.h"
 #include "cmd/lockstepd/node/folder.h"
+#include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "tests/sim/groups/process.h"
@@ -200,6 +201,29 @@ bool folder_write_record(const char *path, const char *name, const void *record,
 void *folder_map_record(const char *path, const char *name, size_t bytes)
 {
     (void)path, (void)name, (void)bytes;
+    return NULL;
+}
+
+/* --- cmd/lockstepd/node/limits/swap.h: memory is only counted, so no file is needed --------------------------------
+ */
+
+void swap_start(const struct swap_config *config)
+{
+    (void)config;
+}
+
+void swap_stop(void)
+{
+}
+
+struct swap_stats swap_stats(void)
+{
+    return (struct swap_stats){0};
+}
+
+const char *swap_obstacle(uint64_t bytes)
+{
+    (void)bytes;
     return NULL;
 }
 

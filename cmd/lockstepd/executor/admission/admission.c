@@ -547,7 +547,7 @@ static uint64_t left_for_scripts(const struct executor *ex)
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)
 {
     const struct admission *a = &ex->writes.admission;
-    const uint64_t effects = ex->config.account != NULL ? ex->config.account->write_max : 0;
+    const uint64_t effects = ex->config.account != NULL ? ex->config.account->effects_max : 0;
 
     s->memory_left = left_for_scripts(ex);
     s->memory_max = left_max(ex);

@@ -105,7 +105,7 @@ static size_t padded(size_t len)
 static inline char *append_item(struct resp_buffer *items, const void *item, size_t len)
 {
     const size_t fixed = sizeof(struct request_item), bytes = fixed + padded(len);
-    char *to = resp_buffer_reserve(items, bytes);
+    char *to = resp_buffer_reserve_swappable(items, bytes);
 
     if (to == NULL) {
         return NULL;

@@ -298,7 +298,7 @@ static void take_frame(struct executor *ex, uint64_t node, const struct txn_head
     p->deadline_us = txn_deadline_us(ex, 0);
     p->working_us = exec_now_us(ex) + txn_timeout_us(ex) / TXN_REPEATS;
     resp_buffer_clear(&p->frame);
-    resp_buffer_append(&p->frame, body.iov_base, body.iov_len);
+    resp_buffer_append_swappable(&p->frame, body.iov_base, body.iov_len);
     if (p->frame.failed) {
         drop(ex);
     }

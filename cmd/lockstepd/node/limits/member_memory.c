@@ -86,7 +86,6 @@ static void consider_free(struct member_least *least, const struct member_bound 
     const uint64_t all = data->fixed_bytes + data->spillable_bytes;
 
     least->is_tiered = least->is_tiered || tiers;
-    least->lacks_swap = least->lacks_swap || b->lacks_swap;
     least->resident_free =
         min_u64(least->resident_free, tiers ? saturating_sub(bound, data->fixed_bytes) : saturating_sub(most, all));
     if (b->bytes < own->bytes - own->bytes / TOLERANCE || (b->tier_bytes == 0 && own->tier_bytes != 0)) {
@@ -110,6 +109,7 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
         const struct member_bound bound = id == m->own.id ? m->own : stored_bound(first, id);
+        least->lacks_swap = least->lacks_swap || bound.lacks_swap;
         if (info.servers[i].voter && bound.bytes != 0) {
             consider(least, &bound, data);
             consider_free(least, &bound, &m->own, data);

@@ -34,7 +34,7 @@ struct member_least {
     uint64_t credit_bytes, expected_bytes;
     uint64_t resident_free, peak_free; /* what all voters have free: see executor_capacity */
     bool is_tiered;                    /* some voter relies on its disk */
-    bool lacks_swap;                   /* some voter does */
+    bool lacks_swap;                   /* some member does */
 };
 #define MEMBER_LEAST_NONE ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX})
 

@@ -16,6 +16,7 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
+#define SWAP_CHECK_MS 1000u
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
  * free. */
 #define BURST_PART 16u
@@ -413,6 +414,12 @@ static uint64_t used_without_clients(const struct node_memory *m)
     return saturating_sub(m->account.used_bytes, client_bytes(m));
 }
 
+/* Returns what the process uses while it has no large work. */
+static uint64_t calm_bytes(const struct node_memory *m)
+{
+    return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
+}
+
 /* The memory for clients: the planned amount, less if the account is short, but at least a sixteenth of the budget. */
 static uint64_t clients_left(const struct node_memory *m)
 {
@@ -431,7 +438,9 @@ void node_memory_enforce(struct node_memory *m)
     set_default(m);
     limit_groups(m);
     c->maxmemory_clients_safe = left < most ? left : most;
-    const uint64_t fatal = saturating_sub(m->budget.bytes - m->budget.bytes / 16, used_without_clients(m));
+    /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
+    const uint64_t others = max_u64(used_without_clients(m), calm_bytes(m));
+    const uint64_t fatal = saturating_sub(m->budget.bytes - m->budget.bytes / 16, others);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
@@ -523,24 +532,51 @@ static void note_claims(struct node_memory *m)
     }
 }
 
-/* True if a file takes less of this node's limit than the heap does. */
-static bool can_swap(const struct node_memory *m)
+/* Returns why a file takes as much of this node's limit as the heap does, or NULL. */
+static const char *why_files_count(const struct node_memory *m)
 {
-    return m->budget.counts_mappings ? m->budget.rlimit_is_data : !swap_stats().is_in_memory;
+    if (m->budget.counts_mappings) {
+        return m->budget.rlimit_is_data ? NULL : "ulimit -v counts mapped files, and ulimit -d would not";
+    }
+    return swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
 }
 
 /* A block stays on the heap only if as much stays free for each group. Each may soon add that much to its data, or to a
  * buffer that it has not filled yet. */
-static bool is_swapped_cb(void *ctx, uint64_t bytes)
+static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
 {
     const struct node_memory *m = ctx;
+    const uint64_t used = measure_cb(ctx);
 
-    return can_swap(m) && measure_cb(ctx) + (m->budget.n_groups + 1) * bytes > m->account.limit_bytes;
+    if (why_files_count(m) != NULL || used + (m->budget.n_groups + 1) * bytes <= m->account.limit_bytes) {
+        return SWAP_NEEDLESS;
+    }
+    return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
+}
+
+/* A node whose memory holds the largest entries of all groups at once does not count on files. */
+static void check_swap(struct node_memory *m, uint64_t now_ms)
+{
+    if (now_ms < m->swap_check_ms) {
+        return;
+    }
+    m->swap_check_ms = now_ms + SWAP_CHECK_MS;
+    const uint64_t most = traffic_bytes_max(m->budget.n_groups);
+    const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
+    const char *why = why_files_count(m);
+
+    why = why == NULL && is_small ? swap_obstacle(most) : why;
+    if (is_small && why != NULL && !m->members.own.lacks_swap) {
+        node_log(m->node, 2, "this node can't swap large entries (%s), so writes that it could not hold are refused",
+                 why);
+    }
+    m->account.swaps = is_small && why == NULL;
+    m->members.own.lacks_swap = is_small && why != NULL;
 }
 
 void node_memory_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, is_swapped_cb, m});
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, m});
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
@@ -572,10 +608,9 @@ static void limit_traffic(struct node_memory *m)
 {
     const bool is_hard = !is_overruled(m);
     const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
-    const uint64_t calm = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, calm), least) : INT64_MAX,
+    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, calm_bytes(m)), least) : INT64_MAX,
                   max_u64(m->least.peak_free, least), !m->least.lacks_swap);
 }
 
@@ -593,10 +628,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     m->members.groups_max = find_groups_max(m);
-    m->account.swaps = can_swap(m) && swap_stats().error == 0;
-    m->members.own.lacks_swap =
-        !m->account.swaps &&
-        traffic_needs_swap(m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART, m->budget.n_groups);
+    check_swap(m, now_ms);
     member_memory_tick(&m->members, node_first_group(m->node), now_ms);
     node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {

@@ -47,6 +47,7 @@ struct node_memory {
     uint64_t idle_bytes;             /* memory besides the data, when the node last had no large work */
     uint64_t stack_bytes;            /* the part of idle_bytes that is mapped, but not used */
     uint64_t refresh_ms;             /* when the budget is read again */
+    uint64_t swap_check_ms;          /* when the disk is asked again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
     bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */

@@ -2,55 +2,116 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/vfs.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "cmd/lockstepd/util/disk_work.h"
+#include "cmd/lockstepd/util/io_thread.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 /* Further blocks are on the heap. Windows keep their number far lower. */
 #define BLOCKS_MAX 4096u
-/* For so long after a failure, such as on a full disk, files are not counted on. */
-#define ERROR_S 10
+/* For so long after a failure, files are not counted on. */
+#define ERROR_MS 10000u
+
+struct block {
+    void *address;
+    size_t bytes;
+};
 
 static struct {
     pthread_mutex_t mutex;
     unsigned n;
-    struct block {
-        void *address;
-        size_t bytes;
-    } list[BLOCKS_MAX];
+    struct block list[BLOCKS_MAX];
+    uint64_t awaited; /* the number of the file_order whose caller still waits, or 0 */
+    void *made;       /* its block */
 } blocks = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+static struct io_thread files = IO_THREAD_INIT;
 
 static _Thread_local struct {
     struct swap_config config;
     struct swap_stats stats;
-    time_t error_until_s; /* 0: for good */
+    uint64_t orders;
+    int error;
+    uint64_t error_until_ms;
 } own;
 
-static time_t now_s(void)
+static void lock(void)
 {
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
+    (void)pthread_mutex_lock(&blocks.mutex);
 }
 
-/* The file's space is allocated first, or a full disk would end the process when it writes to a page. */
-static void *map_file(size_t bytes)
+static void unlock(void)
 {
-    const int fd = open(own.config.dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    const int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
-    void *address = error == 0 ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+    (void)pthread_mutex_unlock(&blocks.mutex);
+}
 
-    own.stats.error = address != MAP_FAILED ? 0 : error != 0 ? error : errno;
-    own.error_until_s = own.stats.error == EOPNOTSUPP || own.stats.error == ENODEV ? 0 : now_s() + ERROR_S;
-    if (fd >= 0) {
-        (void)close(fd);
+/* --- The thread that waits for the disk --------------------------------------------------------------------------- */
+
+struct file_order {
+    uint64_t number;
+    size_t bytes;
+    char dir[PATH_MAX];
+};
+
+/* The file's space is allocated first, or a full disk would end the process when it writes to a page. The first write
+ * to each page may wait for the disk, so it is made here. Returns 0 or an errno. */
+static int map_file(const char *dir, size_t bytes, void **address)
+{
+    const int fd = open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+
+    if (fd < 0) {
+        return errno;
     }
-    return address != MAP_FAILED ? address : NULL;
+    int error = posix_fallocate(fd, 0, (off_t)bytes);
+    if (error == 0 && (*address = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED) {
+        error = errno;
+    }
+    (void)close(fd);
+    for (size_t at = 0; error == 0 && at < bytes; at += SWAP_ALIGNMENT) {
+        ((volatile char *)*address)[at] = 0;
+    }
+    return error;
 }
+
+static int map_cb(const void *arg)
+{
+    const struct file_order *order = arg;
+    void *address = NULL;
+    const int error = map_file(order->dir, order->bytes, &address);
+
+    if (error != 0) {
+        return error;
+    }
+    lock();
+    const bool is_taken = blocks.awaited == order->number && blocks.n < BLOCKS_MAX;
+    if (is_taken) {
+        blocks.list[blocks.n++] = (struct block){address, order->bytes};
+        blocks.made = address;
+    }
+    unlock();
+    if (!is_taken) {
+        (void)munmap(address, order->bytes);
+    }
+    return is_taken ? 0 : ENOBUFS;
+}
+
+static int unmap_cb(const void *arg)
+{
+    const struct block *block = arg;
+
+    return munmap(block->address, block->bytes) == 0 ? 0 : errno;
+}
+
+/* --- Blocks ------------------------------------------------------------------------------------------------------- */
 
 void swap_start(const struct swap_config *config)
 {
@@ -58,10 +119,14 @@ void swap_start(const struct swap_config *config)
 
     own.config = *config;
     own.stats.is_in_memory = statfs(config->dir, &fs) == 0 && (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC);
-    void *probe = map_file(SWAP_ALIGNMENT);
-    if (probe != NULL) {
-        (void)munmap(probe, SWAP_ALIGNMENT);
+    const int fd = open(config->dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR)) {
+        own.error = EOPNOTSUPP;
+        own.error_until_ms = UINT64_MAX;
+    } else if (fd >= 0) {
+        (void)close(fd);
     }
+    (void)pthread_atfork(lock, unlock, unlock); /* a child frees memory, too */
 }
 
 void swap_stop(void)
@@ -71,34 +136,53 @@ void swap_stop(void)
 
 struct swap_stats swap_stats(void)
 {
-    own.stats.error = own.error_until_s == 0 || now_s() < own.error_until_s ? own.stats.error : 0;
     own.stats.bytes = 0;
-    (void)pthread_mutex_lock(&blocks.mutex);
+    lock();
     for (unsigned i = 0; i < blocks.n; i++) {
         own.stats.bytes += blocks.list[i].bytes;
     }
-    (void)pthread_mutex_unlock(&blocks.mutex);
+    unlock();
     return own.stats;
+}
+
+const char *swap_obstacle(uint64_t bytes)
+{
+    struct rlimit size;
+
+    if (own.error != 0 && monotonic_ms() < own.error_until_ms) {
+        return own.error == EOPNOTSUPP ? "its file system has no nameless files" : strerror(own.error);
+    }
+    if (getrlimit(RLIMIT_FSIZE, &size) == 0 && size.rlim_cur < bytes) {
+        return "ulimit -f is too low";
+    }
+    const uint64_t space = disk_work_space(own.config.dir).free_bytes + swap_stats().bytes;
+    return space < bytes ? "its disk has too little free space" : NULL;
 }
 
 void *swap_map(size_t bytes)
 {
-    void *address = own.config.dir != NULL && own.config.is_wanted(own.config.ctx, bytes) ? map_file(bytes) : NULL;
+    const enum swap_need need = own.config.dir != NULL ? own.config.need(own.config.ctx, bytes) : SWAP_NEEDLESS;
+    const unsigned wait_ms = need == SWAP_NEEDED ? UINT_MAX : IO_THREAD_WAIT_MS;
 
-    if (address == NULL) {
+    if (need == SWAP_NEEDLESS || !io_thread_drain(&files, wait_ms)) {
         return NULL;
     }
-    (void)pthread_mutex_lock(&blocks.mutex);
-    const bool is_listed = blocks.n < BLOCKS_MAX;
-    if (is_listed) {
-        blocks.list[blocks.n++] = (struct block){address, bytes};
+    struct file_order order = {.number = ++own.orders, .bytes = bytes};
+    (void)snprintf(order.dir, sizeof order.dir, "%s", own.config.dir);
+    lock();
+    blocks.awaited = order.number;
+    unlock();
+    const int error = io_thread_call(&files, map_cb, &order, sizeof order, wait_ms);
+    lock();
+    void *address = blocks.made;
+    blocks.made = NULL;
+    blocks.awaited = 0;
+    unlock();
+    if (error != 0 && error != EINPROGRESS && own.error_until_ms != UINT64_MAX) {
+        own.error = error;
+        own.error_until_ms = monotonic_ms() + ERROR_MS;
     }
-    (void)pthread_mutex_unlock(&blocks.mutex);
-    if (!is_listed) {
-        (void)munmap(address, bytes);
-        return NULL;
-    }
-    own.stats.blocks++;
+    own.stats.blocks += address != NULL;
     return address;
 }
 
@@ -106,14 +190,14 @@ static size_t find(const void *address, bool removes)
 {
     size_t bytes = 0;
 
-    (void)pthread_mutex_lock(&blocks.mutex);
+    lock();
     for (unsigned i = 0; i < blocks.n && bytes == 0; i++) {
         if (blocks.list[i].address == address) {
             bytes = blocks.list[i].bytes;
             blocks.list[i] = blocks.list[removes ? --blocks.n : i];
         }
     }
-    (void)pthread_mutex_unlock(&blocks.mutex);
+    unlock();
     return bytes;
 }
 
@@ -124,10 +208,10 @@ size_t swap_bytes_of(const void *address)
 
 bool swap_unmap(void *address)
 {
-    const size_t bytes = find(address, true);
+    const struct block block = {address, find(address, true)};
 
-    if (bytes != 0) {
-        (void)munmap(address, bytes);
+    if (block.bytes != 0 && io_thread_call(&files, unmap_cb, &block, sizeof block, 0) == ENOBUFS) {
+        (void)unmap_cb(&block);
     }
-    return bytes != 0;
+    return block.bytes != 0;
 }

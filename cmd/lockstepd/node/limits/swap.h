@@ -2,7 +2,8 @@
  * entries may meet at any node, and none can be refused there. The system may write the pages of a file out to make
  * way, where it would end the process for as much heap. The files have no name, and go with their blocks.
  *
- * Only the thread that has called swap_start gets such blocks. */
+ * Only the thread that has called swap_start gets such blocks. Another one makes and removes the files, so that a disk
+ * that hangs stops the caller only if it can't do without. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_SWAP_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_SWAP_H
 
@@ -13,9 +14,15 @@
 /* The smallest page of any system. */
 #define SWAP_ALIGNMENT 4096u
 
+enum swap_need {
+    SWAP_NEEDLESS,
+    SWAP_WANTED, /* the heap will do if the disk does not answer soon */
+    SWAP_NEEDED  /* the heap would end the process */
+};
+
 struct swap_config {
-    const char *dir;                              /* borrowed until swap_stop */
-    bool (*is_wanted)(void *ctx, uint64_t bytes); /* true if a block of this size should not be on the heap */
+    const char *dir; /* borrowed until swap_stop */
+    enum swap_need (*need)(void *ctx, uint64_t bytes);
     void *ctx;
 };
 
@@ -23,13 +30,15 @@ struct swap_stats {
     uint64_t bytes;    /* in files now */
     uint64_t blocks;   /* that were ever put into files */
     bool is_in_memory; /* the directory's file system is, so its files take as much as the heap */
-    int error;         /* why no file could be made lately, or 0 */
 };
 
+/* Call it once. */
 void swap_start(const struct swap_config *config);
 /* Blocks that exist stay valid. */
 void swap_stop(void);
 struct swap_stats swap_stats(void);
+/* Returns why files of so many bytes can't be counted on now, or NULL. */
+const char *swap_obstacle(uint64_t bytes);
 /* Returns a new block, or NULL if it is not wanted in a file, or no file can be made. */
 void *swap_map(size_t bytes);
 /* Any thread. Returns the size of a block of swap_map, and 0 for any other address. */

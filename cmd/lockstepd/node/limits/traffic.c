@@ -12,15 +12,30 @@ static uint64_t follower_copies(unsigned n)
     return 3 * (uint64_t)n + 1;
 }
 
-bool traffic_needs_swap(uint64_t free_bytes, unsigned n_groups)
+static unsigned count_leaders(struct node *node)
 {
-    return free_bytes < follower_copies(n_groups) * STORE_WHOLE_BYTES_MAX;
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        const uint64_t leader = replica_leader(group_replica(node_group(node, i)));
+        unsigned first = 0;
+        while (replica_leader(group_replica(node_group(node, first))) != leader) {
+            first++;
+        }
+        n += leader != 0 && first == i;
+    }
+    return n > 0 ? n : 1;
+}
+
+uint64_t traffic_bytes_max(unsigned n_groups)
+{
+    return follower_copies(n_groups) * STORE_WHOLE_BYTES_MAX;
 }
 
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap)
 {
     const struct config *c = node_config(node);
-    const unsigned n_groups = node_groups(node);
+    const unsigned n_leaders = count_leaders(node), n_groups = node_groups(node);
     const uint64_t least_free = min_u64(own_free, smaller_free);
     struct account *a = c->account;
     struct replica_info info;
@@ -28,12 +43,14 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, 
     replica_info(group_replica(node_first_group(node)), &info);
     a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
     const uint64_t own_max = own_free / account_write_copies(a);
-    const unsigned leaders_max = (unsigned)min_u64(n_groups, a->n_links + 1);
-
-    a->flying_max = min_u64(own_max, least_free / follower_copies(leaders_max)) / 2;
+    a->flying_max = min_u64(own_max, least_free / follower_copies(n_leaders)) / 2;
     c->windows->bytes = a->flying_max;
-    /* All groups may collect the parts of long effects at once, also under one leader. */
-    const uint64_t follower_max = c->maxmemory_overcommit || n_groups == 1 ? smaller_free / follower_copies(1)
-                                                                           : least_free / follower_copies(n_groups);
-    a->write_max = all_swap ? 0 : min_u64(own_max, follower_max);
+    const uint64_t write_max =
+        min_u64(own_max, (n_leaders > 1 ? least_free : smaller_free) / follower_copies(n_leaders));
+    /* Each group collects the parts of effects that fill several entries, and all may do so at once. */
+    const uint64_t effects_max = n_groups == 1 ? write_max
+                                               : max_u64(min_u64(write_max, c->entry_bytes_max),
+                                                         least_free / (follower_copies(n_leaders) + n_groups - 1));
+    a->write_max = all_swap ? 0 : write_max;
+    a->effects_max = all_swap ? 0 : effects_max;
 }

@@ -1,5 +1,5 @@
-/* How much of the nodes' free memory the entries on their way may take. Each leader decides on its own, so each that
- * there may be gets an equal share of what the smallest voter has free. A write that is larger than a share goes alone,
+/* How much of the nodes' free memory the entries on their way may take. Each leader decides on its own, so each gets an
+ * equal share of what the smallest voter has free. A write that is larger than a share goes alone,
  * and its copies are swapped where they don't fit (swap.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_TRAFFIC_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_TRAFFIC_H
@@ -9,11 +9,11 @@
 
 struct node;
 
-/* True if the largest entries of all groups don't fit into so much memory at once. */
-bool traffic_needs_swap(uint64_t free_bytes, unsigned n_groups);
+/* Returns what the copies of the largest entries of all groups take together. */
+uint64_t traffic_bytes_max(unsigned n_groups);
 /* Sets the bounds of the node's account and windows. The amounts are what the data leaves free in this node, and in
- * the smallest voter that is smaller; INT64_MAX if there is no bound. Without `all_swap`, some voter would need to swap
- * and can't, so the size of writes is bounded, too. */
+ * the smallest voter that is smaller; INT64_MAX if there is no bound. Without `all_swap`, some member would need to
+ * swap and can't, so the size of writes is bounded, too. */
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap);
 
 #endif

@@ -413,7 +413,8 @@ static bool take_frame(struct executor *ex, struct branch *b, const struct txn_h
     }
     if (head->kind == TXN_PREPARE) {
         b->state = BRANCH_HAS_FRAME;
-        resp_buffer_append(&b->frame, (const char *)body.iov_base + head->number, body.iov_len - head->number);
+        resp_buffer_append_swappable(&b->frame, (const char *)body.iov_base + head->number,
+                                     body.iov_len - head->number);
     }
     if (b->frame.failed) {
         branch_drop(ex, b);
