@@ -80,8 +80,8 @@ def several_leaders_take_the_largest_writes_at_once() -> None:
 @test
 def several_leaders_take_the_largest_writes_under_a_ulimit() -> None:
     need_real_sizes()
-    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {320 * 1024}; exec")
-    with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes:
+    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {384 * 1024}; exec")
+    with filled(cluster, 384, "zab", leaders=[1, 2, 3]) as nodes:
         set_largest_at_each_leader(nodes)
 
 
@@ -124,7 +124,7 @@ def a_full_follower_whose_disk_hangs_passes_large_values_on() -> None:
 def a_follower_whose_disk_is_nearly_full_bounds_the_size_of_writes() -> None:
     with follower_on_own_disk(96, "z") as (leader, small, mount):
         stat = os.statvfs(mount)
-        subprocess.run(["fallocate", "--length", str(stat.f_bavail * stat.f_frsize - 230 * MIB), mount + "/other"],
+        subprocess.run(["fallocate", "--length", str(stat.f_bavail * stat.f_frsize - 150 * MIB), mount + "/other"],
                        check=True)
         wait_log(small, "can't swap large entries (its disk has too little free space)")
         wait_for(lambda: any(b"no-swap-at-node-3" in path.read_bytes() for path in Path(leader.files).glob("wal-*")),
