@@ -83,10 +83,10 @@ END_TEST
 START_TEST(without_space_a_block_is_on_the_heap)
 {
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){LARGE, LARGE}), 0);
-    ck_assert_ptr_null(swap_obstacle(LARGE));
-    ck_assert_ptr_nonnull(swap_obstacle(2 * LARGE));
+    ck_assert_ptr_null(swap_why_blocked(LARGE));
+    ck_assert_ptr_nonnull(swap_why_blocked(2 * LARGE));
     expect_on_heap(2 * LARGE);
-    ck_assert_ptr_nonnull(swap_obstacle(LARGE));
+    ck_assert_ptr_nonnull(swap_why_blocked(LARGE));
 }
 END_TEST
 

@@ -221,7 +221,7 @@ struct swap_stats swap_stats(void)
     return (struct swap_stats){0};
 }
 
-const char *swap_obstacle(uint64_t bytes)
+const char *swap_why_blocked(uint64_t bytes)
 {
     (void)bytes;
     return NULL;

@@ -565,7 +565,7 @@ static void check_swap(struct node_memory *m, uint64_t now_ms)
     const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
     const char *why = why_files_count(m);
 
-    why = why == NULL && is_small ? swap_obstacle(most) : why;
+    why = why == NULL && is_small ? swap_why_blocked(most) : why;
     if (is_small && why != NULL && !m->members.own.lacks_swap) {
         node_log(m->node, 2, "this node can't swap large entries (%s), so writes that it could not hold are refused",
                  why);

@@ -145,7 +145,7 @@ struct swap_stats swap_stats(void)
     return own.stats;
 }
 
-const char *swap_obstacle(uint64_t bytes)
+const char *swap_why_blocked(uint64_t bytes)
 {
     struct rlimit size;
 

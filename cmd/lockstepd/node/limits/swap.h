@@ -38,7 +38,7 @@ void swap_start(const struct swap_config *config);
 void swap_stop(void);
 struct swap_stats swap_stats(void);
 /* Returns why files of so many bytes can't be counted on now, or NULL. */
-const char *swap_obstacle(uint64_t bytes);
+const char *swap_why_blocked(uint64_t bytes);
 /* Returns a new block, or NULL if it is not wanted in a file, or no file can be made. */
 void *swap_map(size_t bytes);
 /* Any thread. Returns the size of a block of swap_map, and 0 for any other address. */
