@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(lockstep VERSION 0.7.0 LANGUAGES C)
 
 set(LOCKSTEP_SYNC AUTO CACHE STRING "Build the connector lockstep-sync: ON, OFF, or AUTO if its libraries are installed")
@@ -8,7 +8,13 @@ option(LOCKSTEP_FUZZ "Build the fuzzers with libFuzzer (clang); without it they 
 option(LOCKSTEP_STATIC "Link the programs statically, as cmake/tarball-toolchain.cmake does" OFF)
 set(LOCKSTEP_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize=")
 
-set(CMAKE_C_STANDARD 17)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_C_COMPILER_ID}}")
+    message(FATAL_ERROR "Lockstep needs GCC ${oldest_GNU} or clang ${oldest_Clang}, and ${CMAKE_C_COMPILER} is "
+        "${CMAKE_C_COMPILER_VERSION}. Remove ${CMAKE_BINARY_DIR}. Then name a newer one in CC and CXX, or run ./dev build.")
+endif()
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -30,7 +36,7 @@ include(cmake/testing.cmake)
 include(cmake/deps.cmake)
 include(cmake/hnswlib.cmake)
 
-# gcc 12 assumes too much under strict aliasing: in a loop that moves links from one list to another it read the first
+# gcc assumes too much under strict aliasing: in a loop that moves links from one list to another it read the first
 # link only once, and frames to other nodes were sent twice.
 add_compile_options(-fno-strict-aliasing)
 add_library(lockstep_flags INTERFACE)

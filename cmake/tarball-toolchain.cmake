@@ -9,8 +9,8 @@ if(host_processor STREQUAL CMAKE_SYSTEM_PROCESSOR)
     set(CMAKE_CROSSCOMPILING_EMULATOR env) # the manual pages are made by running the programs
 endif()
 
-set(CMAKE_C_COMPILER clang)
-set(CMAKE_CXX_COMPILER clang++)
+set(CMAKE_C_COMPILER clang-22)
+set(CMAKE_CXX_COMPILER clang++-22)
 cmake_path(GET CMAKE_CURRENT_LIST_DIR PARENT_PATH repository)
 foreach(language C CXX)
     set(CMAKE_${language}_COMPILER_TARGET ${CMAKE_LIBRARY_ARCHITECTURE})

@@ -8,20 +8,21 @@
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
-# sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and
+# sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and mypy,
 # site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), adya that checker
 # (with cargo), minio MinIO, peers newer releases of Redis and Valkey, and clients Ruby with Rails and Dalli
-# (these three with micromamba).
+# (these three with micromamba). GCC, CMake, Python and Go go there, too, if the machine's own are too old.
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
+# shellcheck source=scripts/toolchain.sh
+. "$ROOT/scripts/toolchain.sh"
 
 packages_of() { # GROUP
     awk -F ' *[|] *' -v g="$1" '$1 == g { print $2 }' "$ROOT/scripts/packages.txt"
 }
 
 package_installed() { # PACKAGE
-    local pattern=$1
     case $1 in
     pkg-config) command -v pkg-config >/dev/null && return ;;
     golang-go) command -v go >/dev/null && return ;; # from wherever
@@ -30,9 +31,8 @@ package_installed() { # PACKAGE
     maven) command -v mvn >/dev/null && return ;;
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null && return ;;
     python3-venv) python3 -c 'import ensurepip, venv' 2>/dev/null && return ;;
-    libclang-rt-dev) pattern='libclang-rt*-dev' ;; # any compiler version's will do
     esac
-    dpkg-query -W -f '${db:Status-Status}\n' "$pattern" 2>/dev/null | grep -qx installed
+    dpkg-query -W -f '${db:Status-Status}\n' "$1" 2>/dev/null | grep -qx installed
 }
 
 # Servers that only tests use must not be started by the installation of their packages. Undone by `services_release`.
@@ -102,18 +102,19 @@ deps_lua() {
     deps_pinned LuaBitOp lua-bitop
 }
 
-# Debian 12 has no package of ruff.
-deps_ruff() {
-    local venv=$DEPS_ROOT/ruff version=0.17.8
-    [ "$("$venv/bin/ruff" --version 2>/dev/null)" = "ruff $version" ] && return
-    say "installing with pip: ruff $version"
-    { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check "ruff==$version"; } ||
-        die "installing ruff into $venv failed"
+# Debian 12 has no package of ruff, and its mypy does not know today's Python.
+deps_python_lint() {
+    local venv=$DEPS_ROOT/python-lint packages=(ruff==0.17.9 mypy==2.5.0)
+    [ "$(cat "$venv/installed" 2>/dev/null)" = "${packages[*]}" ] && return
+    say "installing with pip: ${packages[*]}"
+    { python3 -m venv --clear "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check "${packages[@]}"; } ||
+        die "installing them into $venv failed"
+    echo "${packages[*]}" >"$venv/installed"
 }
 
-# Debian has no package of actionlint. Later versions need a newer Go than that of Debian 12.
+# Debian has no package of actionlint.
 deps_actionlint() {
-    local folder=$DEPS_ROOT/actionlint version=v1.7.1
+    local folder=$DEPS_ROOT/actionlint version=v1.7.12
     [ "$("$folder/actionlint" -version 2>/dev/null | sed -n 1p)" = "$version" ] && return
     say "installing with go: actionlint $version"
     GOBIN=$(realpath -m "$folder") go install "github.com/rhysd/actionlint/cmd/actionlint@$version" ||
@@ -159,7 +160,7 @@ deps_kafka() {
     say "installing with mvn: ${folder##*/}"
     rm -rf "$folder.part"
     mvn --batch-mode --quiet --strict-checksums --file "$pom" -Dmaven.repo.local="$DEPS_ROOT/maven" \
-        org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DincludeScope=runtime \
+        org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DincludeScope=runtime \
         -DoutputDirectory="$folder.part" || die "installing Kafka into $folder failed"
     mv "$folder.part" "$folder"
 }
@@ -214,12 +215,13 @@ dev_deps() {
         packages+=($(packages_of "$group"))
     done
     install_packages "${packages[@]}"
+    install_toolchain "${packages[@]}"
     for group in "${groups[@]}"; do
         [ "$group" = raft ] && deps_pinned raft && deps_pinned yyjson
         [ "$group" = raft ] && [ "$(uname -m)" != x86_64 ] && deps_lua
         [ "$group" = tarball ] && deps_lua
         [ "$group" = test ] && deps_redis_py
-        [ "$group" = lint ] && deps_ruff && deps_actionlint
+        [ "$group" = lint ] && deps_python_lint && deps_actionlint
         [ "$group" = site ] && deps_mkdocs
         [ "$group" = adya ] && deps_adya
         [ "$group" = kafka ] && deps_kafka

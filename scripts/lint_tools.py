@@ -12,7 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 DEPS = Path(os.environ.get("LOCKSTEP_DEPS", Path.home() / ".cache/lockstep"))
-RUFF, ACTIONLINT = DEPS / "ruff/bin/ruff", DEPS / "actionlint/actionlint"
+RUFF, MYPY, ACTIONLINT = DEPS / "python-lint/bin/ruff", DEPS / "python-lint/bin/mypy", DEPS / "actionlint/actionlint"
 
 
 def new_files() -> list[str]:
@@ -51,7 +51,7 @@ def quick_checks() -> bool:
     shell = [path for path in files if is_shell(path)]
     sourced = [path for path in shell if not os.access(ROOT / path, os.X_OK)]  # by ./dev: these name no shell
     shellcheck = ["shellcheck", "--format=gcc", "--external-sources"]
-    mypy = ["mypy", "--strict", "--follow-imports=silent", "--no-error-summary", "--cache-dir=build/lint/mypy"]
+    mypy = [str(MYPY), "--strict", "--follow-imports=silent", "--no-error-summary", "--cache-dir=build/lint/mypy"]
     return all([
         run([str(RUFF), "check", "--quiet", "--no-cache", "--output-format=concise"], python),
         run(mypy, [path for path in python if not path.startswith("tests/")]),
@@ -63,7 +63,7 @@ def quick_checks() -> bool:
 
 
 def go_vet() -> bool:
-    """True if the packages with new files are clean. The operator needs a newer Go, and has a check of its own."""
+    """True if the packages with new files are clean. The operator takes long, and has a check of its own."""
     files = [path for path in new_files() if path.endswith(".go") and not path.startswith("deploy/operator/")]
     packages = sorted({(ROOT / path).parent for path in files})
     return all([run(["go", "vet"], ["."], package) for package in packages])

@@ -75,7 +75,7 @@ def check(tool: str, source: Path, command: Command) -> str:
 
 
 def main() -> int:
-    tool = shutil.which("clang-tidy") or sys.exit("error: clang-tidy is not installed: run ./dev deps lint")
+    tool = shutil.which("clang-tidy-22") or sys.exit("error: clang-tidy-22 is not installed: run ./dev deps lint")
     if not (ROOT / "build/compile_commands.json").exists():
         sys.exit("error: there is no build/compile_commands.json: run ./dev build")
     sources = [Path(name).resolve() for name in sys.argv[1:]] or [

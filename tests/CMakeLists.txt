@@ -15,7 +15,7 @@ endif()
 
 lockstep_add_test(cmake_dependencies NEEDS python3
     COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cmake/dependencies.py ${CMAKE_COMMAND} ${CMAKE_GENERATOR})
-lockstep_add_test(tidy_cache NEEDS python3 clang-tidy COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/tidy_cache.py)
+lockstep_add_test(tidy_cache NEEDS python3 clang-tidy-22 COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/tidy_cache.py)
 lockstep_add_test(check_runner NEEDS python3 git COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/checks/run.py)
 
 # Unit tests come after what they test in sim/.

@@ -27,7 +27,7 @@ struct pool_address {
 };
 
 struct pool_notice {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint64_t process;
     uint64_t state; /* enum pool_state */
     struct pool_address address;
@@ -47,7 +47,7 @@ enum pool_order_kind {
 };
 
 struct pool_order {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint64_t process; /* the receiver's process; a node ignores a POOL_FOUND that names another process */
     uint32_t kind, id;
     uint64_t salt; /* the salt for the uuid of the new shard */

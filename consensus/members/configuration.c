@@ -56,7 +56,7 @@ static_assert(CONFIGURATION_SETTINGS_BYTES_REPLACEMENT + sizeof(struct wire_hist
                   CONFIGURATION_SETTINGS_BYTES_MAX,
               "entry format");
 
-static const char settings_magic[8] = "SETTINGS";
+[[gnu::nonstring]] static const char settings_magic[8] = "SETTINGS";
 static const size_t settings_version_bytes[] = {0,
                                                 CONFIGURATION_SETTINGS_BYTES,
                                                 CONFIGURATION_SETTINGS_BYTES_HOME,

@@ -7,7 +7,7 @@
 
 FROM debian:13-slim AS build
 WORKDIR /src
-COPY dev ./
+COPY dev .python-version ./
 COPY scripts scripts
 COPY cmake cmake
 RUN ./dev deps build raft sync package

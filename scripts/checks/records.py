@@ -13,7 +13,7 @@ from .inputs import Snapshot
 from .results import Result
 from .row import Check
 
-VERSIONS = "uname -m; cat /etc/os-release; cc --version; gcc --version; clang --version; go version; python3 --version"
+VERSIONS = "uname -m; cat /etc/os-release; cc --version; gcc --version; clang-22 --version; go version; python3 --version"
 # The variables that change how the programs are built or tested.
 SETTINGS = re.compile(r"LOCKSTEP_(?!DEPS$|BASE$|TEST_DIR$).*|CK_.*|CC|CFLAGS|LDFLAGS|GOFLAGS|.*SAN_OPTIONS|POSTGRES_BIN")
 # Tests skip themselves without these programs, which ./dev check may be unable to install, or without privileges.

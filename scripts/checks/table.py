@@ -17,7 +17,6 @@ NAMESPACES = Need("root that may mount and make namespaces", '[ "$(id -u)" = 0 ]
 TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
 KUBERNETES = Need("Kubernetes and Helm, or micromamba to install them", '[ -n "$KUBERNETES" ] || command -v micromamba')
 TOFU = Need("OpenTofu, or micromamba to install it", '[ -n "$TOFU" ] || command -v micromamba')
-NEW_GO = Need("Go 1.26", "cd deploy/operator && go list -f {{context.ReleaseTags}} unsafe | grep -q go1.26")
 DEBIAN = Need("Debian on x86-64", '[ "$(uname -m)" = x86_64 ] && grep -qx ID=debian /etc/os-release')
 MICROMAMBA = Need("micromamba", "command -v micromamba")
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
@@ -132,7 +131,7 @@ CHECKS = [
     Check("build/release", "./dev build", TESTS, gate=True),
     Check("lint/go", "python3 scripts/lint_tools.py", ALL, gate=True),  # at idle priority, its downloads can time out
     Check("lint/operator", "cd deploy/operator && CGO_ENABLED=0 go vet ./...", ("deploy/operator/*",), gate=True,
-          needs=(NEW_GO,), gate_needs=change_of("the operator", "deploy/operator")),  # it compiles Kubernetes's libraries
+          gate_needs=change_of("the operator", "deploy/operator")),  # it compiles Kubernetes's libraries
     Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
     Check("slow", "./dev test --slow integration", CLUSTERS, gate=True, after="build/release"),
@@ -203,11 +202,11 @@ CHECKS = [
           after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
     Check("memcached/clients", "python3 tests/conformance/memcached_clients.py", CLUSTERS, after="build/release",
-          needs=(DEBIAN, MICROMAMBA, NEW_GO)),
+          needs=(DEBIAN, MICROMAMBA)),
 
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
-    kubernetes_run("operator", "operator_", NEW_GO),
-    kubernetes_run("terraform", "terraform_", NEW_GO, TOFU),
+    kubernetes_run("operator", "operator_"),
+    kubernetes_run("terraform", "terraform_", TOFU),
 
     *(machine_run(name) for name in ("install", "tarball", "hosts", "service", "memory", "power")),
     machine_run("upgrade", HISTORY),

@@ -53,7 +53,7 @@ def navigation() -> list[Any]:
 
     for section in INDEX.read_text(encoding="utf-8").split("\n## ")[1:]:
         title, *lines = section.splitlines()
-        pages = []
+        pages: list[object] = []
         for line in lines:
             topic = re.match(r"\| (\w[^|]*) \|", line)
             found = entries(line)

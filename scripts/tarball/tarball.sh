@@ -40,7 +40,8 @@ tarball_train() { # BUILD-DIRECTORY
     LLVM_PROFILE_FILE=$training/profiles/%p.profraw LOCKSTEPD=$training/lockstepd \
         python3 "$ROOT/tests/bench/training.py" >&2 || die "the training failed"
     # --sparse leaves out the functions that never ran, so clang optimises them as without a profile, not for size.
-    llvm-profdata merge --sparse --output="$profile.new" "$training"/profiles/*.profraw || die "merging the profiles failed"
+    llvm-profdata-22 merge --sparse --output="$profile.new" "$training"/profiles/*.profraw ||
+        die "merging the profiles failed"
     find "$1" -name '*.o' -delete # they don't depend on the profile
     mv "$profile.new" "$profile"
 }

@@ -32,7 +32,7 @@ class Runner(unittest.TestCase):
         (self.tree / "src").mkdir(parents=True)
         (self.tree / "src/a.c").write_text("a")
         (self.base / "bin").mkdir()
-        for tool in ("cc", "gcc", "clang", "go", "unshare"):
+        for tool in ("cc", "gcc", "clang-22", "go", "unshare"):
             self.install(tool, "1")
         self.environment = {"PATH": f"{self.base}/bin:{os.environ['PATH']}", "PYTHONPATH": str(SCRIPTS),
                             "DEPS_ROOT": str(self.base)}

@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 CMAKE, GENERATOR = sys.argv[1:3]
 SOURCES = {"src/a.c": b"int a;\n", "src/a.h": b"extern int a;\n"}
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(trial NONE)
 set(PIN_toy_VERSION 1.0)
 set(PIN_toy_URL %s/v1.0.tar.gz)

@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 enum event { EVENT_FRAME, EVENT_LINK, EVENT_TICK, EVENT_CALL };
 #define OTHERS 4u
 
-static const uint8_t first_uuid[16] = "the first shard.";
+[[gnu::nonstring]] static const uint8_t first_uuid[16] = "the first shard.";
 static uint8_t own_uuid[16];
 static struct config config = {.id = 1, .port = 7379};
 static struct store *store;

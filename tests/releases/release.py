@@ -53,7 +53,8 @@ def build(commit, *more):
     if not source.exists():
         extract(commit, source.with_suffix(".part"))  # an interrupted run must not leave half a tree
         source.with_suffix(".part").rename(source)
-    subprocess.run([source / "dev", "build", "release", "lockstepd", "lockstep", *more], check=True)
+    quiet = os.environ | {"CFLAGS": "-w"}  # newer compilers have new warnings, which the release takes for errors
+    subprocess.run([source / "dev", "build", "release", "lockstepd", "lockstep", *more], env=quiet, check=True)
     return str(source / "build")
 
 

@@ -21,7 +21,7 @@
 #define PATH_MAX_BYTES 4200u
 #define BLOCK_MAGIC 0x4b4c4246u /* "FBLK" */
 
-static const char file_magic[8] = "LSFEED1\n";
+[[gnu::nonstring]] static const char file_magic[8] = "LSFEED1\n";
 
 struct file_head {
     char magic[8];

@@ -126,7 +126,7 @@ static void nested_prefixes(struct sim_cluster *first)
     struct groups *g = groups_of(first);
 
     for (unsigned i = 0; i < 6 && !g->world.violated; i++) {
-        char prefix[3][SIM_KEY_BYTES], line[64], value[8];
+        char prefix[3][SIM_KEY_BYTES], line[128], value[8];
         for (unsigned k = 0; k < 3; k++) {
             (void)snprintf(prefix[k], sizeof prefix[k], "n%u:%s", i, parts[k]);
         }

@@ -23,7 +23,7 @@ struct join_decision {
 };
 
 struct challenge {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint8_t nonce[PROOF_BYTES];
     uint64_t n_groups; /* the number of groups that the node would have */
     struct join_decision verdict;
@@ -41,7 +41,7 @@ enum profile_safeguard {
 };
 
 struct profile {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint64_t id;            /* the node's id, or 0 for a spare */
     uint64_t process;       /* as profile_process gives it */
     uint64_t waits;         /* 1: the node waits to be admitted (joining_node.h); else 0 */

@@ -27,7 +27,7 @@ struct wire_hello {
 };
 static_assert(sizeof(struct wire_hello) == HELLO_BYTES, "wire format");
 
-static const char hello_magic[8] = "LOCKSTEP";
+[[gnu::nonstring]] static const char hello_magic[8] = "LOCKSTEP";
 
 void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES])
 {

@@ -17,7 +17,7 @@ struct wire_shard_hello {
 };
 static_assert(sizeof(struct wire_shard_hello) == SHARD_HELLO_BYTES, "wire format");
 
-static const char magic[8] = "LOCKSHRD";
+[[gnu::nonstring]] static const char magic[8] = "LOCKSHRD";
 
 bool shard_hello_is(const void *bytes, size_t len)
 {

@@ -11,14 +11,14 @@
 #define OFFER_IS_CHECKED "the cluster is checking it"
 
 struct offer {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint8_t group[16]; /* uuid of the first group; any other only asks for uuid and members */
     uint64_t after_s;
     char address[REPLICA_ADDRESS_MAX + 1]; /* node/address.h; the sender's process follows the NUL */
 };
 
 struct offer_answer {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint8_t group[16];
     uint64_t id;                       /* the id under which the spare is to start, or 0 if it must wait */
     char problem[168];                 /* for the spare's log; "": none */
