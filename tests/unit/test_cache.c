@@ -165,7 +165,7 @@ static double run_skewed(enum store_policy policy, unsigned n_keys)
         }
         hits += request(random_below(8 * LARGE >> random_below(10)));
     }
-    return 100.0 * hits / REQUESTS;
+    return 100.0 * hits / (double)REQUESTS;
 }
 
 START_TEST(the_forecast_matches_caches_of_half_and_twice_the_size)

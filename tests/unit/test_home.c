@@ -34,6 +34,13 @@ static void expect_refused(const char *home, bool survives_region, bool reads_ev
     ck_assert(!replica_change_pending(replica));
 }
 
+static void expect_home(const char *home)
+{
+    const struct replica_info info = look();
+
+    ck_assert_str_eq(info.placement.home, home);
+}
+
 static void set_home(const char *home, bool reads_everywhere)
 {
     const char *why = "";
@@ -41,13 +48,13 @@ static void set_home(const char *home, bool reads_everywhere)
     ck_assert_int_eq(replica_set_home(replica, home, false, reads_everywhere, &why), REPLICA_OK);
     turns(5);
     ck_assert(!replica_change_pending(replica));
-    ck_assert_str_eq(look().placement.home, home);
+    expect_home(home);
 }
 
 START_TEST(the_first_configuration_has_the_home)
 {
     ck_assert_int_eq(begin_anew("eu"), REPLICA_OK);
-    ck_assert_str_eq(look().placement.home, "eu");
+    expect_home("eu");
     ck_assert(!look().placement.survives_region);
     ck_assert_str_eq(look().move, "reached");
 }
@@ -80,14 +87,14 @@ START_TEST(the_home_outlives_restarts_and_snapshots)
     close_replica();
     open_replica();
     turns(400); /* more than an election timeout: an earlier run might have given grants */
-    ck_assert_str_eq(look().placement.home, "eu");
+    expect_home("eu");
     ck_assert(look().placement.reads_everywhere);
     write_entries(20);
     (void)take();
     close_replica();
     open_replica();
     turns(50);
-    ck_assert_str_eq(look().placement.home, "eu");
+    expect_home("eu");
     ck_assert(look().placement.reads_everywhere);
 }
 END_TEST
@@ -101,7 +108,7 @@ START_TEST(later_starts_need_no_member_lines_with_regions)
     config.servers = &somewhere;
     open_replica();
     turns(50);
-    ck_assert_str_eq(look().placement.home, "eu");
+    expect_home("eu");
     ck_assert_str_eq(look().move, "reached");
 }
 END_TEST

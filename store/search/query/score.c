@@ -26,8 +26,9 @@ static double logarithm(double x)
  * applies the double-angle formula repeatedly. */
 static double hyperbolic_tangent(double x)
 {
-    enum { DOUBLINGS = 32, SATURATED = 20 };
-    double t = ldexp(x < SATURATED ? x : SATURATED, -DOUBLINGS);
+    enum { DOUBLINGS = 32 };
+    const double saturated = 20;
+    double t = ldexp(x < saturated ? x : saturated, -DOUBLINGS);
     for (unsigned i = 0; i < DOUBLINGS; i++) {
         t = 2 * t / (1 + t * t);
     }

@@ -191,7 +191,10 @@ static bool replay_manifest(struct aof *aof, const char *path)
     }
     aof->is_listed = true;
     for (const char *type = "bi"; ok && *type != '\0' && ferror(in) == 0; type++) {
-        rewind(in);
+        if (fseek(in, 0, SEEK_SET) != 0) {
+            import_fail("%s: %s", path, strerror(errno));
+            ok = false;
+        }
         while (ok && getline(&line, &capacity, in) > 0) {
             ok = strchr("#\r\n", line[0]) != NULL || replay_line(aof, path, line, *type, &files);
         }

@@ -45,7 +45,7 @@ static bool send_frame(struct job_calls *c, const struct route *route, struct wi
 {
     struct resp_buffer frame;
 
-    head.channel = route->group != NULL ? JOBS_CHANNEL : SHARD_CHANNEL_JOBS;
+    head.channel = route->group != NULL ? (uint8_t)JOBS_CHANNEL : (uint8_t)SHARD_CHANNEL_JOBS;
     resp_buffer_init(&frame);
     resp_buffer_append(&frame, &head, sizeof head);
     resp_buffer_append(&frame, body.iov_base, body.iov_len);
