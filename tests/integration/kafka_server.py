@@ -22,6 +22,7 @@ from cluster import HOST, PATIENCE, ROOT, Process, free_ports, release_ports, wa
 Record = collections.namedtuple("Record", "key value partition offset")  # key and value: bytes or None
 
 METADATA, CREATE_TOPICS, DELETE_TOPICS, DELETE_RECORDS, CREATE_PARTITIONS = 3, 19, 20, 21, 37
+VERSIONS = {CREATE_TOPICS: 2, DELETE_TOPICS: 1}  # the oldest that the broker accepts, where that is not 0
 USER, PASSWORD = "sync", "open-sesame"
 
 SETTINGS = """
@@ -121,8 +122,8 @@ class KafkaServer:
             print("Kafka's data and log kept in %s" % self.dir)
 
     def _request(self, api, body):
-        """Version 0 of a request; gives the body of the response."""
-        request = struct.pack(">hhih", api, 0, 1, -1) + body
+        """Gives the body of the response."""
+        request = struct.pack(">hhih", api, VERSIONS.get(api, 0), 1, -1) + body
         with socket.create_connection((HOST, self.ports[0]), PATIENCE) as connection, connection.makefile("rb") as reader:
             connection.sendall(struct.pack(">i", len(request)) + request)
             return reader.read(struct.unpack(">i", reader.read(4))[0])[4:]
@@ -141,7 +142,8 @@ class KafkaServer:
 
     def create(self, topic, partitions=1, config=None):
         pairs = [_string(name) + _string(str(value)) for name, value in (config or {}).items()]
-        self._change(CREATE_TOPICS, topic, struct.pack(">ihii", partitions, 1, 0, len(pairs)) + b"".join(pairs))
+        self._change(CREATE_TOPICS, topic, struct.pack(">ihii", partitions, 1, 0, len(pairs)) + b"".join(pairs),
+                     error_at=10 + len(topic), tail=b"\0")
         self._wait_partitions(topic, partitions)
 
     def delete(self, topic):
