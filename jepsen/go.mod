@@ -1,14 +1,14 @@
 module lockstep/jepsen
 
-go 1.19
+go 1.27
 
 require (
-	github.com/anishathalye/porcupine v1.0.2
-	github.com/redis/go-redis/v9 v9.5.5
-	golang.org/x/sys v0.6.0
+	github.com/anishathalye/porcupine v1.3.1
+	github.com/redis/go-redis/v9 v9.24.1
+	golang.org/x/sys v0.51.0
 )
 
 require (
-	github.com/cespare/xxhash/v2 v2.2.0 // indirect
-	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // indirect
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
 )

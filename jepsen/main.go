@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redis/go-redis/v9/logging"
+
 	"lockstep/jepsen/report"
 )
 
@@ -23,6 +25,7 @@ const (
 )
 
 func main() {
+	logging.Disable() // go-redis would print every failed dial, which the history records anyway
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	code := realMain(ctx, os.Args[1:])
 	stop()

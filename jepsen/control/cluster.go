@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
 // Config of a cluster.
@@ -167,10 +168,14 @@ func (n *Node) ClientWith(timeout time.Duration, onConnect func(context.Context,
 	return redis.NewClient(options)
 }
 
+// clientOptions turn off what go-redis does unasked: it would retry commands and dials, and would send pipelines and
+// transactions over connections of their own, which are not the session that the history records.
 func (n *Node) clientOptions(timeout time.Duration) *redis.Options {
 	return &redis.Options{
-		Addr: n.Address(), MaxRetries: -1, PoolSize: 1, DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout,
-		PoolTimeout: timeout, DisableIndentity: true, Protocol: 2, ContextTimeoutEnabled: true,
+		Addr: n.Address(), MaxRetries: -1, DialerRetries: 1, PoolSize: 1, PipelinePoolSize: -1,
+		DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout, PoolTimeout: timeout,
+		DisableIdentity: true, Protocol: 2, ContextTimeoutEnabled: true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer: func(ctx context.Context, _, address string) (net.Conn, error) {
 			conn, err := n.ns.dial(ctx, address)
 			if err != nil {
