@@ -1,13 +1,13 @@
 import java.util.List;
 import java.util.Set;
-import redis.clients.jedis.JedisPooled;
+import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 import redis.clients.jedis.util.SafeEncoder;
 
 public final class Money {
     private static final String URL = System.getenv().getOrDefault("REDIS_URL", "redis://localhost:7379");
-    private static final JedisPooled DB = new JedisPooled(URL);
+    private static final RedisClient DB = RedisClient.create(URL);
     private static final Set<String> MAY_PASS = Set.of("UNKNOWN", "TRYAGAIN", "SKIPPED", "CLUSTERDOWN", "LOADING");
 
     /** Repeats a command until its outcome is known. Gives up after a minute. */
