@@ -27,7 +27,7 @@ CLIENTS = ("redis-py", "ioredis", "go-redis", "jedis", "lettuce", "valkey-glide"
 PLAIN, PORT, REDIRECT_PORT, LATE, IDLE = WAYS = (
     "plain", "cluster, given port", "cluster, given redirect-port",  # these connect at 1 shard
     "cluster, connects at 2 shards", "cluster, connects at 4, idle until 2")
-# By default Lettuce 6 never renews its map, and refuses -MOVED to a node that is not in it. No server can mend that.
+# These clients use the settings that docs/guides/clients.md gives Lettuce for shards.
 REFRESHING = {("lettuce", LATE), ("lettuce", IDLE)}
 PIPELINES = ("redis-py", "ioredis", "go-redis", "lettuce")  # their relays send pipelines
 ONE_SLOT = {("redis-py", "default"), ("ioredis", "default-cluster")}  # a transaction; a pipeline for one node

@@ -3,11 +3,10 @@ import java.util.Arrays;
 import java.util.Scanner;
 import java.util.Set;
 import java.util.stream.Collectors;
-import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
-import redis.clients.jedis.JedisCluster;
-import redis.clients.jedis.JedisPooled;
-import redis.clients.jedis.JedisSentineled;
+import redis.clients.jedis.RedisClient;
+import redis.clients.jedis.RedisClusterClient;
+import redis.clients.jedis.RedisSentinelClient;
 import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.exceptions.JedisException;
 
@@ -18,16 +17,15 @@ public class Relay {
         UnifiedJedis client;
         if (mode.equals("sentinel")) {
             // Sentinel
-            var config = DefaultJedisClientConfig.builder().build();
-            client = new JedisSentineled("mymaster", config, sentinels, config);
+            client = RedisSentinelClient.builder().masterName("mymaster").sentinels(sentinels).build();
         } else if (mode.equals("cluster")) {
             // Cluster mode
-            client = new JedisCluster(nodes, DefaultJedisClientConfig.builder().build(), /* maxAttempts */ 1);
+            client = RedisClusterClient.builder().nodes(nodes).maxAttempts(1).build();
         } else if (mode.equals("default-cluster")) {
-            client = new JedisCluster(nodes);
+            client = RedisClusterClient.create(nodes);
         } else {
             // Load balancer
-            client = new JedisPooled(address);
+            client = RedisClient.create(address);
         }
         return client;
     }

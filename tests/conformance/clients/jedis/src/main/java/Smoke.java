@@ -1,13 +1,14 @@
+import java.io.File;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
-import javax.net.ssl.SSLParameters;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.Pipeline;
 import redis.clients.jedis.RedisProtocol;
 import redis.clients.jedis.Response;
+import redis.clients.jedis.SslOptions;
 import redis.clients.jedis.StreamEntryID;
 import redis.clients.jedis.Transaction;
 import redis.clients.jedis.exceptions.JedisDataException;
@@ -111,9 +112,12 @@ public final class Smoke {
             config.user(System.getenv("SMOKE_USER")).password(System.getenv("SMOKE_PASSWORD"));
         }
         if (System.getenv("SMOKE_CACERT") != null) {
-            SSLParameters parameters = new SSLParameters();
-            parameters.setEndpointIdentificationAlgorithm("HTTPS"); // the certificate must name the host
-            config.ssl(true).sslParameters(parameters);
+            SslOptions.Builder tls = SslOptions.builder(); // by default, the certificate must name the host
+            String own = System.getProperty("javax.net.ssl.keyStore");
+            if (own != null) {
+                tls.keystore(new File(own), System.getProperty("javax.net.ssl.keyStorePassword").toCharArray());
+            }
+            config.sslOptions(tls.build());
         }
         return config.build();
     }

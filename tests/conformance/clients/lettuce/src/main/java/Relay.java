@@ -15,21 +15,20 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Scanner;
 import java.util.concurrent.ExecutionException;
-import java.util.stream.Collectors;
 
 public class Relay {
     static RedisStringAsyncCommands<String, String> connect(String mode, List<String> addresses) {
         var sentinels = String.join(",", addresses);
-        var nodes = addresses.stream().map(node -> RedisURI.create("redis://" + node)).collect(Collectors.toList());
-        var address = addresses.get(0);
+        var nodes = addresses.stream().map(node -> RedisURI.create("redis://" + node)).toList();
+        var address = addresses.getFirst();
         if (mode.equals("default")) {
             return RedisClient.create("redis://" + address).connect().async();
         } else if (mode.equals("default-cluster")) {
             return RedisClusterClient.create(nodes).connect().async();
         } else if (mode.equals("refreshing-cluster")) {
             var client = RedisClusterClient.create(nodes);
-            client.setOptions(ClusterClientOptions.builder().validateClusterNodeMembership(false).topologyRefreshOptions(
-                ClusterTopologyRefreshOptions.builder().enableAllAdaptiveRefreshTriggers().closeStaleConnections(false)
+            client.setOptions(ClusterClientOptions.builder().topologyRefreshOptions(
+                ClusterTopologyRefreshOptions.builder().closeStaleConnections(false)
                     .adaptiveRefreshTriggersTimeout(Duration.ofMillis(500)).build()).build());
             return client.connect().async();
         }
@@ -46,7 +45,7 @@ public class Relay {
             // Cluster mode
             var client = RedisClusterClient.create(resources, nodes);
             client.setOptions(ClusterClientOptions.builder(once).topologyRefreshOptions(
-                ClusterTopologyRefreshOptions.builder().enableAllAdaptiveRefreshTriggers()
+                ClusterTopologyRefreshOptions.builder()
                     .refreshTriggersReconnectAttempts(1).adaptiveRefreshTriggersTimeout(Duration.ofMillis(500)).build()).build());
             return client.connect().async();
         } else {
