@@ -3,7 +3,7 @@
 #     docker build --build-arg LOCKSTEP_IMAGE=registry.example.com/lockstep:0.7.0 --tag lockstep-operator deploy/operator
 ARG LOCKSTEP_IMAGE=lockstep
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
