@@ -204,8 +204,7 @@ void *folder_map_record(const char *path, const char *name, size_t bytes)
     return NULL;
 }
 
-/* --- cmd/lockstepd/node/limits/swap.h: memory is only counted, so no file is needed --------------------------------
- */
+/* --- cmd/lockstepd/node/limits/swap.h: memory is only counted, so no file is needed ----------------------------- */
 
 void swap_start(const struct swap_config *config)
 {
