@@ -27,8 +27,6 @@ CLIENTS = ("redis-py", "ioredis", "go-redis", "jedis", "lettuce", "valkey-glide"
 PLAIN, PORT, REDIRECT_PORT, LATE, IDLE = WAYS = (
     "plain", "cluster, given port", "cluster, given redirect-port",  # these connect at 1 shard
     "cluster, connects at 2 shards", "cluster, connects at 4, idle until 2")
-# These clients use the settings that docs/guides/clients.md gives Lettuce for shards.
-REFRESHING = {("lettuce", LATE), ("lettuce", IDLE)}
 PIPELINES = ("redis-py", "ioredis", "go-redis", "lettuce")  # their relays send pipelines
 ONE_SLOT = {("redis-py", "default"), ("ioredis", "default-cluster")}  # a transaction; a pipeline for one node
 COUNTERS = 64      # of each client
@@ -45,9 +43,9 @@ class Application(Counter):
     """A client with COUNTERS keys."""
 
     def __init__(self, client, way, port, log):
-        mode = "default" if way == PLAIN else "refreshing-cluster" if (client, way) in REFRESHING else "default-cluster"
+        mode = "default" if way == PLAIN else "default-cluster"
         super().__init__(client, mode, [port], log, key="%s:%d" % (client, WAYS.index(way)))
-        self.way = way + "; with topology refresh" * ((client, way) in REFRESHING)
+        self.way = way
         self.states = [(0, 0)] * COUNTERS  # value, uncertain
         self.tally = Tally()
         self.pauses = {}  # step -> its longest call, in seconds

@@ -16,8 +16,7 @@
 # number, or "-" and an error. redis-py, go-redis, ioredis and lettuce also take GET; several commands on a line are a
 # pipeline. These four, jedis, rueidis and valkey-glide have the modes default and default-cluster, with the library's
 # default options, and take a suffix for the key: INCR:7 increments KEY:7. redis-py's mode idmp retries with IDMP.
-# lettuce's mode refreshing-cluster adds what it needs to learn of new shards. predis and phpredis take GET, and have no
-# cluster mode.
+# predis and phpredis take GET, and have no cluster mode.
 #
 # A QUEUE is sidekiq or celery, in Sentinel mode. The producer adds a job for each number that it reads, and replies with
 # that number. The worker appends the numbers of its jobs to FILE. Ruby's clients are Debian's ruby-redis and ruby-sidekiq.

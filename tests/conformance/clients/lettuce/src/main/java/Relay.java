@@ -25,12 +25,6 @@ public class Relay {
             return RedisClient.create("redis://" + address).connect().async();
         } else if (mode.equals("default-cluster")) {
             return RedisClusterClient.create(nodes).connect().async();
-        } else if (mode.equals("refreshing-cluster")) {
-            var client = RedisClusterClient.create(nodes);
-            client.setOptions(ClusterClientOptions.builder().topologyRefreshOptions(
-                ClusterTopologyRefreshOptions.builder().closeStaleConnections(false)
-                    .adaptiveRefreshTriggersTimeout(Duration.ofMillis(500)).build()).build());
-            return client.connect().async();
         }
         // All modes
         var resources = ClientResources.builder().reconnectDelay(Delay.constant(Duration.ofMillis(100))).build();
