@@ -366,8 +366,8 @@ def what_gone_clients_have_left_holds_up_only_their_own_user(cluster):
             before = int(follower.info()["forwarded_out"])
             for _ in range(600):  # each counts with 2 kB
                 with follower.client() as gone:
-                    send(gone, [("INCR", "left")])
-                    follower.call("PING")
+                    send(gone, [("PING",), ("INCR", "left")])
+                    gone.read()
                     gone.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             taken = int(follower.info()["forwarded_out"]) - before
             expect(400 < taken < 550, "%d writes of gone clients were taken", taken)

@@ -322,10 +322,9 @@ static bool upload(struct s3 *s3, const char *path, bool quiet, const char *cond
     u.size = (uint64_t)st.st_size;
     u.part_bytes = u.size / S3_PARTS_MAX + 1 > S3_PART_BYTES ? u.size / S3_PARTS_MAX + 1 : S3_PART_BYTES;
     u.part = malloc((size_t)u.part_bytes);
-    bool ok = u.part != NULL || fail_locally(s3, "read", "the backup", error);
-    if (ok) {
-        ok = u.size <= u.part_bytes ? upload_whole(&u, error) : upload_parts(&u, error);
-    }
+    const bool ok = u.part == NULL           ? fail_locally(s3, "read", "the backup", error)
+                    : u.size <= u.part_bytes ? upload_whole(&u, error)
+                                             : upload_parts(&u, error);
     progress_clear();
     free(u.part);
     (void)close(u.fd);

@@ -128,12 +128,12 @@ void run_debug(struct call *call)
         }
         return;
     }
-    bool whole = arg_text(call->argv[1], text, sizeof text);
+    (void)arg_text(call->argv[1], text, sizeof text);
     if (call->argc != 3 || !arg_is(call->argv[1], "sleep")) {
         call_error(call, "ERR unknown subcommand or wrong number of arguments for '%s'. Try DEBUG HELP.", text);
         return;
     }
-    whole = arg_text(call->argv[2], text, sizeof text);
+    const bool whole = arg_text(call->argv[2], text, sizeof text);
     char *end;
     double seconds = strtod(text, &end);
     if (!whole || *end != '\0' || text[0] == '\0' || !(seconds >= 0) || seconds > DEBUG_SLEEP_MAX_S) {
