@@ -11,7 +11,7 @@
 # sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and mypy,
 # site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), adya that checker
 # (with cargo), minio MinIO, peers newer releases of Redis and Valkey, and clients Ruby with Rails and Dalli
-# (these three with micromamba). GCC, CMake, Python and Go go there, too, if the machine's own are too old.
+# (these three with micromamba). GCC, CMake, Python, Go and Java go there, too, if the machine's are too old.
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"

@@ -1,7 +1,7 @@
-# Gives ./dev the versions of GCC, CMake, Python and Go that the project needs, where the machine's own are older.
+# Gives ./dev the versions of GCC, CMake, Python, Go and Java that the project needs, where the machine's own are older.
 # They go to $TOOLCHAIN, whose bin/ is first in the PATH of ./dev. Sourced by dev_deps.sh.
 
-GCC_VERSION=16 CMAKE_VERSION=4.4 GO_VERSION=1.27.5 RATTLER_VERSION=0.30.2
+GCC_VERSION=16 CMAKE_VERSION=4.4 GO_VERSION=1.27.5 JAVA_VERSION=25 RATTLER_VERSION=0.30.2
 PYTHON_VERSION=$(cat "$ROOT/.python-version")
 
 is_at_least() { # WANTED COMMAND...: the command prints its version
@@ -24,7 +24,7 @@ toolchain_fetch() { # FOLDER PACKAGE...
     fi
     rm -rf "${TOOLCHAIN:?}/$1"
     "$venv/bin/python" "$ROOT/scripts/conda_install.py" "$TOOLCHAIN/$1" "${@:2}" ||
-        die "that failed; try again, or put GCC $GCC_VERSION, CMake $CMAKE_VERSION and Python $PYTHON_VERSION into PATH"
+        die "that failed; try again, or install that version yourself, and put it into PATH"
 }
 
 toolchain_link() { # PROGRAM...
@@ -64,6 +64,13 @@ toolchain_python() {
     toolchain_link "$TOOLCHAIN/python/bin/python3"
 }
 
+# Debian's Maven is too old for the plug-ins, so it is replaced together with Java.
+toolchain_java() {
+    is_at_least "$JAVA_VERSION" javac --version && return
+    toolchain_fetch java "openjdk=$JAVA_VERSION" maven
+    toolchain_link "$TOOLCHAIN"/java/bin/{java,javac,mvn}
+}
+
 # Go's releases are modules, which any older Go can download and verify.
 toolchain_go() (
     is_at_least "${GO_VERSION%.*}" go env GOVERSION && return
@@ -82,6 +89,7 @@ install_toolchain() { # PACKAGE...
         case $package in
         gcc | cmake) "toolchain_$package" ;;
         python3 | python3-venv) toolchain_python ;;
+        maven) toolchain_java ;;
         golang-go) toolchain_go && hash -r ;;
         esac
     done
