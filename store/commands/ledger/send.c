@@ -264,10 +264,11 @@ static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[S
 static void answer_cb(void *ctx, const struct send_command *command, bool must_succeed)
 {
     struct store_call *outer = ctx, call = call_of(outer, command);
-    const struct store_call *running = call.store->running.call;
-    call.store->running.call = &call;
+    struct store *store = call.store;
+    const struct store_call *running = store->running.call;
+    store->running.call = &call;
     call.command->exec(&call);
-    call.store->running.call = running;
+    store->running.call = running;
     assert(!must_succeed || !call.has_failed);
     outer->has_failed = call.has_failed;
 }

@@ -72,11 +72,12 @@ static int map_file(const char *dir, size_t bytes, void **address)
         return errno;
     }
     int error = posix_fallocate(fd, 0, (off_t)bytes);
-    if (error == 0 && (*address = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED) {
+    *address = error == 0 ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+    if (error == 0 && *address == MAP_FAILED) {
         error = errno;
     }
     (void)close(fd);
-    for (size_t at = 0; error == 0 && at < bytes; at += SWAP_ALIGNMENT) {
+    for (size_t at = 0; *address != MAP_FAILED && at < bytes; at += SWAP_ALIGNMENT) {
         ((volatile char *)*address)[at] = 0;
     }
     return error;

@@ -512,6 +512,7 @@ static bool take_messages(struct remote *r)
         } else if (n == MESSAGES_AT_ONCE) {
             return true;
         } else {
+            assert(input.iov_base != NULL);
             take_message(r, &head, (struct iovec){(char *)input.iov_base + forward_head_bytes(&head), head.len});
             tunnel_consume(r->tunnel, forward_head_bytes(&head) + head.len);
         }
