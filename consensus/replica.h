@@ -199,6 +199,9 @@ enum replica_founding {
 struct replica_windows {
     /* public */
     uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
+    /* False if a follower has no place for the copies of so many bytes of entries. Optional. */
+    bool (*holds_entries)(void *ctx, uint64_t bytes);
+    void *ctx;
     /* private */
     struct replica *first;
     uint64_t tickets;

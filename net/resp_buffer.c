@@ -1,5 +1,4 @@
 #include "base/array.h"
-#include "base/number.h"
 #include "base/swappable.h"
 #include "net/resp.h"
 
@@ -11,9 +10,7 @@
 #define KEEP_BYTES_MAX (16u * 1024)
 #define FIRST_BYTES 512u
 /* A buffer doubles up to this size. Then it grows by an eighth, since its capacity counts against memory limits. */
-#define DOUBLED_BYTES_MAX (16u * 1024 * 1024)
-/* For one piece of this size or more, it grows to at most an eighth above its need. */
-#define LARGE_BYTES ((size_t)1024 * 1024)
+#define DOUBLED_BYTES_MAX (1024u * 1024)
 
 void resp_buffer_init(struct resp_buffer *b)
 {
@@ -28,7 +25,7 @@ void resp_buffer_fini(struct resp_buffer *b)
 
 static char *grow(struct resp_buffer *b, size_t len, bool is_swappable)
 {
-    assert(b->len <= b->capacity);
+    assert(b->len <= b->capacity && (b->data != NULL || b->capacity == 0));
     if (b->failed || len > SIZE_MAX / 4 - b->len) {
         b->failed = true;
         return NULL;
@@ -44,9 +41,6 @@ static char *grow(struct resp_buffer *b, size_t len, bool is_swappable)
     size_t capacity = b->capacity < FIRST_BYTES ? FIRST_BYTES : b->capacity;
     while (capacity < b->len + len) {
         capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
-    }
-    if (len >= LARGE_BYTES) {
-        capacity = min_u64(capacity, b->len + len + (b->len + len) / 8);
     }
     char *data = is_swappable ? swappable_realloc(b->data, b->len, capacity) : realloc(b->data, capacity);
     if (data == NULL) {

@@ -197,7 +197,8 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     if (good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r))) {
         return 0;
     }
-    return good;
+    const struct replica_windows *w = peer->id != r->config.id ? r->config.windows : NULL;
+    return w == NULL || w->holds_entries == NULL || w->holds_entries(w->ctx, bytes) ? good : 0;
 }
 
 /* True if appending these entries would discard a committed one. */

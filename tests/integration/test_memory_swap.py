@@ -64,8 +64,8 @@ def expect_swapped(node: Node) -> None:
     wait_for(lambda: account(node, "swapped") == 0, timeout=60, what=f"{node} to free its files")
 
 
-def set_largest_at_each_leader(nodes: list[Node]) -> None:
-    for _ in range(3):
+def set_largest_at_each_leader(nodes: list[Node], rounds: int) -> None:
+    for _ in range(rounds):
         expect_equal(at_each_leader(nodes, "zab", 1, lambda key: ("SET", key, LARGEST)), {"OK": 3}, "the replies")
     for node in nodes:
         expect_swapped(node)
@@ -74,15 +74,15 @@ def set_largest_at_each_leader(nodes: list[Node]) -> None:
 @test
 def several_leaders_take_the_largest_writes_at_once() -> None:
     with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
-        set_largest_at_each_leader(nodes)
+        set_largest_at_each_leader(nodes, 3)
 
 
 @test
 def several_leaders_take_the_largest_writes_under_a_ulimit() -> None:
     need_real_sizes()
-    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {384 * 1024}; exec")
-    with filled(cluster, 384, "zab", leaders=[1, 2, 3]) as nodes:
-        set_largest_at_each_leader(nodes)
+    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {320 * 1024}; exec")
+    with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes:
+        set_largest_at_each_leader(nodes, 1)  # the holes that it leaves may lower a group's share below the value
 
 
 @test
@@ -120,12 +120,38 @@ def a_full_follower_whose_disk_hangs_passes_large_values_on() -> None:
         await_catching_up(small, leader)
 
 
+def fill_disk(mount: str, free_mib: int) -> None:
+    stat = os.statvfs(mount)
+    subprocess.run(["fallocate", "--length", str(stat.f_bfree * stat.f_frsize - free_mib * MIB), mount + "/other"], check=True)
+
+
+@test
+def a_follower_that_returns_to_a_nearly_full_disk_waits_for_space() -> None:
+    with follower_on_own_disk(96, "z") as (leader, small, mount):
+        await_catching_up(small, leader)
+        small.kill()
+        expect_equal(burst(leader, "z", 2, lambda _: ("SET", "large", os.urandom(VALUE_BYTES))), {"OK": 2}, "the replies")
+        fill_disk(mount, 56)
+        small.start().wait_up()
+        wait_log(small, "this node lags until it can swap them")
+        os.remove(mount + "/other")
+        await_catching_up(small, leader)
+
+
+@test
+def a_higher_limit_of_the_address_space_rules_swapping_out() -> None:
+    need_real_sizes()
+    wrapper = 'case " $* " in *"/node-3 "*) ulimit -d 92000; ulimit -v 122000;; esac; exec'
+    with filled(limited(Cluster(3, regions=["eu"], flags=FLAGS), wrapper), 90, "z") as (leader, _, small):
+        wait_log(small, "can't swap large entries (ulimit -v")
+        expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST)), {"TRYAGAIN": 1}, "the reply")
+        await_catching_up(small, leader)
+
+
 @test
 def a_follower_whose_disk_is_nearly_full_bounds_the_size_of_writes() -> None:
     with follower_on_own_disk(96, "z") as (leader, small, mount):
-        stat = os.statvfs(mount)
-        subprocess.run(["fallocate", "--length", str(stat.f_bavail * stat.f_frsize - 150 * MIB), mount + "/other"],
-                       check=True)
+        fill_disk(mount, 200)
         wait_log(small, "can't swap large entries (its disk has too little free space)")
         wait_for(lambda: any(b"no-swap-at-node-3" in path.read_bytes() for path in Path(leader.files).glob("wal-*")),
                  what="node 3 to tell the others")

@@ -79,7 +79,7 @@ def await_catching_up(node: Node, leader: Node) -> None:
 @test
 def a_small_follower_takes_the_large_writes_of_many_groups() -> str:
     with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
-        write_to_all(leader, 3, 12)
+        write_to_all(leader, 8, 4)
         await_catching_up(small, leader)
         return expect_peak_below(small, 256)
 
@@ -91,7 +91,7 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
         for writes in True, False:
             small.kill()
             if writes:
-                write_to_all(leader, 2, 12)
+                write_to_all(leader, 6, 4)
             small.start().wait_up()
             await_catching_up(small, leader)
             peaks.append(expect_peak_below(small, 256))
@@ -100,7 +100,7 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 @test
 def without_swap_the_writes_of_all_groups_fit_at_once() -> str:
-    with full_nodes([256] * 3, "zabcde", [1, 2, 3] * 2) as nodes:
+    with full_nodes([256] * 3, "zabcde", [1] * 6) as nodes:  # they may spread before a follower catches up
         expect_only_small_writes(nodes[0], "TRYAGAIN", lambda n: ("SET", "large", b"v" * n))
         replies = burst(nodes[0], "zabcde", 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 170))
         expect_equal(replies, {"OOM": 6}, "replies to scripts whose effects fill several entries")

@@ -292,6 +292,8 @@ START_TEST(a_learner_that_cannot_swap_counts)
     node_without_swap = 2;
     node_memory_follow(&memory);
     ck_assert(memory.least.lacks_swap);
+    ck_assert_uint_le(memory.least.learner_free, 2 * 200 * MB);
+    ck_assert_uint_eq(config.maxmemory_safe, 300 * MB);
     node_without_swap = 0;
 }
 END_TEST

@@ -171,7 +171,9 @@ START_TEST(a_large_reply_counts_for_little_more_than_its_size)
 {
     const size_t bytes = (size_t)8 << 20;
 
-    ck_assert_ptr_nonnull(resp_buffer_reserve(&out, bytes + 16));
+    while (out.len <= bytes) {
+        resp_write_status(&out, "OK");
+    }
     ck_assert_uint_le(out.capacity, bytes + bytes / 7);
 }
 END_TEST

@@ -2,6 +2,7 @@
 
 #include "base/levels.h"
 #include "base/number.h"
+#include "base/swappable.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/limits/swap.h"
@@ -22,8 +23,6 @@
 #define BURST_PART 16u
 #define BURST_FREE_PART 4u
 #define BURST_BYTES_MIN ((uint64_t)256 * 1024)
-/* Entries on their way can count on this part of the smallest voter's bound. */
-#define TRAFFIC_PART 4u
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
@@ -440,7 +439,7 @@ void node_memory_enforce(struct node_memory *m)
     c->maxmemory_clients_safe = left < most ? left : most;
     /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
     const uint64_t others = max_u64(used_without_clients(m), calm_bytes(m));
-    const uint64_t fatal = saturating_sub(m->budget.bytes - m->budget.bytes / 16, others);
+    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
@@ -535,10 +534,10 @@ static void note_claims(struct node_memory *m)
 /* Returns why a file takes as much of this node's limit as the heap does, or NULL. */
 static const char *why_files_count(const struct node_memory *m)
 {
-    if (m->budget.counts_mappings) {
-        return m->budget.rlimit_is_data ? NULL : "ulimit -v counts mapped files, and ulimit -d would not";
+    if (m->budget.has_address_limit) {
+        return "ulimit -v counts mapped files, and ulimit -d would not";
     }
-    return swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
+    return !m->budget.counts_mappings && swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
 }
 
 /* A block stays on the heap only if as much stays free for each group. Each may soon add that much to its data, or to a
@@ -552,6 +551,24 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
         return SWAP_NEEDLESS;
     }
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
+}
+
+/* Leaders may have taken an entry while this node could swap. If its disk has filled up since, the entry must wait. */
+static bool holds_entries_cb(void *ctx, uint64_t bytes)
+{
+    struct node_memory *m = ctx;
+
+    if (bytes < SWAPPABLE_BYTES_MIN || is_overruled(m) || why_files_count(m) != NULL) {
+        return true;
+    }
+    const bool fits = measure_cb(ctx) + (TRAFFIC_COPIES - 1) * bytes <= m->budget.bytes;
+    const char *why = fits ? NULL : swap_why_blocked(TRAFFIC_COPIES * bytes);
+    if (why != NULL && !m->declines_entries) {
+        node_log(m->node, 1, "entries of %llu MB don't fit into memory: this node lags until it can swap them (%s)",
+                 (unsigned long long)(bytes >> 20), why);
+    }
+    m->declines_entries = why != NULL;
+    return why == NULL;
 }
 
 /* A node whose memory holds the largest entries of all groups at once does not count on files. */
@@ -577,6 +594,8 @@ static void check_swap(struct node_memory *m, uint64_t now_ms)
 void node_memory_start(struct node_memory *m)
 {
     swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, m});
+    m->windows.holds_entries = holds_entries_cb;
+    m->windows.ctx = m;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
@@ -611,7 +630,7 @@ static void limit_traffic(struct node_memory *m)
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
     traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, calm_bytes(m)), least) : INT64_MAX,
-                  max_u64(m->least.peak_free, least), !m->least.lacks_swap);
+                  min_u64(max_u64(m->least.peak_free, least), m->least.learner_free), !m->least.lacks_swap);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)

@@ -50,6 +50,7 @@ struct node_memory {
     uint64_t swap_check_ms;          /* when the disk is asked again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
+    bool declines_entries;           /* the last large ones had no place */
     bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */
 };
 

@@ -11,8 +11,9 @@ struct memory_budget {
     bool counts_mappings;  /* the budget is a resource limit, so even untouched memory counts */
     uint64_t rlimit_bytes; /* what the resource limits left at the start; UINT64_MAX: there are none */
     const char *rlimit_name;
-    bool rlimit_is_data;  /* the resource limit is ulimit -d */
-    uint64_t rlimit_used; /* bytes that counted against the limit at the start */
+    bool rlimit_is_data;    /* the resource limit is ulimit -d */
+    bool has_address_limit; /* there is a ulimit -v, even if another limit is lower */
+    uint64_t rlimit_used;   /* bytes that counted against the limit at the start */
     /* The owner sets the remaining fields. */
     unsigned n_sharing; /* the nodes that share the machine or the cgroup equally; 0 counts as 1 */
     unsigned n_groups;

@@ -5,26 +5,10 @@
 #include "cmd/lockstepd/util/account.h"
 #include "store/parts.h"
 
-/* A follower has an entry in the link's buffer or the data, in the log's tail, and in the log's buffer. One entry at a
- * time has a fourth copy. Returns the copies of one entry from each of `n` sources. */
+/* Returns the copies that a follower has of one entry from each of `n` sources. */
 static uint64_t follower_copies(unsigned n)
 {
-    return 3 * (uint64_t)n + 1;
-}
-
-static unsigned count_leaders(struct node *node)
-{
-    unsigned n = 0;
-
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        const uint64_t leader = replica_leader(group_replica(node_group(node, i)));
-        unsigned first = 0;
-        while (replica_leader(group_replica(node_group(node, first))) != leader) {
-            first++;
-        }
-        n += leader != 0 && first == i;
-    }
-    return n > 0 ? n : 1;
+    return (TRAFFIC_COPIES - 1) * (uint64_t)n + 1;
 }
 
 uint64_t traffic_bytes_max(unsigned n_groups)
@@ -35,13 +19,15 @@ uint64_t traffic_bytes_max(unsigned n_groups)
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap)
 {
     const struct config *c = node_config(node);
-    const unsigned n_leaders = count_leaders(node), n_groups = node_groups(node);
+    const unsigned n_groups = node_groups(node);
     const uint64_t least_free = min_u64(own_free, smaller_free);
     struct account *a = c->account;
     struct replica_info info;
 
     replica_info(group_replica(node_first_group(node)), &info);
     a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
+    /* Entries stay in the logs, and may reach a follower that lags after the leaders have spread. */
+    const unsigned n_leaders = (unsigned)min_u64(n_groups, a->n_links + 1);
     const uint64_t own_max = own_free / account_write_copies(a);
     a->flying_max = min_u64(own_max, least_free / follower_copies(n_leaders)) / 2;
     c->windows->bytes = a->flying_max;

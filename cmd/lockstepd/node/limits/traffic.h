@@ -7,12 +7,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Entries on their way can count on this part of a member's bound. */
+#define TRAFFIC_PART 4u
+/* A follower has an entry in the link's buffer or the data, in the log's tail, and in the log's buffer. One entry at a
+ * time has one more copy. */
+#define TRAFFIC_COPIES 4u
+
 struct node;
 
 /* Returns what the copies of the largest entries of all groups take together. */
 uint64_t traffic_bytes_max(unsigned n_groups);
 /* Sets the bounds of the node's account and windows. The amounts are what the data leaves free in this node, and in
- * the smallest voter that is smaller; INT64_MAX if there is no bound. Without `all_swap`, some member would need to
+ * the smallest other member that counts; INT64_MAX if there is no bound. Without `all_swap`, some member would need to
  * swap and can't, so the size of writes is bounded, too. */
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap);
 
