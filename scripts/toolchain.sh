@@ -68,6 +68,8 @@ toolchain_python() {
 toolchain_java() {
     is_at_least "$JAVA_VERSION" javac --version && return
     toolchain_fetch java "openjdk=$JAVA_VERSION" maven
+    [ ! -e /etc/ssl/certs/java/cacerts ] || # it trusts the authorities that the machine trusts
+        ln -sf /etc/ssl/certs/java/cacerts "$TOOLCHAIN/java/lib/jvm/lib/security/cacerts"
     toolchain_link "$TOOLCHAIN"/java/bin/{java,javac,mvn}
 }
 
