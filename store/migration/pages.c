@@ -37,6 +37,7 @@ bool pages_init(struct pages *pages, size_t len)
     if (!grow(pages, len)) {
         return false;
     }
+    assert(pages->dirty != NULL);
     pages->n_dirty = pages_of(len);
     memset(pages->dirty, 0xff, pages->n_dirty / 64 * sizeof *pages->dirty);
     pages->dirty[pages->n_dirty / 64] = (UINT64_C(1) << pages->n_dirty % 64) - 1;

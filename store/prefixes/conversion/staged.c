@@ -197,6 +197,7 @@ void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsi
                                  .database = database,
                                  .deadline_ms = key_deadline_ms(key),
                                  .discards = store->local.discards};
+    assert(bulk->large != NULL);
     bulk->large->owners++;
     buffer_add(&bulk->name, key_name(key));
     value_open(&bulk->value, key, key_type(key));
