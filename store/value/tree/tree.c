@@ -330,9 +330,9 @@ bool cursor_next_run(struct cursor *cursor)
 bool cursor_next(struct cursor *cursor)
 {
     if (cursor->index < cursor->run_n) {
-        const uint32_t next =
-            (uint32_t)((const uint8_t *)cursor->element.iov_base + cursor->element.iov_len - cursor->run);
-        if (cursor_set(cursor, cursor->index + 1, next)) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): within a run, the cursor has an element */
+        const uint8_t *end = (const uint8_t *)cursor->element.iov_base + cursor->element.iov_len;
+        if (cursor_set(cursor, cursor->index + 1, (uint32_t)(end - cursor->run))) {
             return true;
         }
     }
