@@ -122,7 +122,8 @@ def a_full_follower_whose_disk_hangs_passes_large_values_on() -> None:
 
 def fill_disk(mount: str, free_mib: int) -> None:
     stat = os.statvfs(mount)
-    subprocess.run(["fallocate", "--length", str(stat.f_bfree * stat.f_frsize - free_mib * MIB), mount + "/other"], check=True)
+    length = stat.f_bfree * stat.f_frsize - free_mib * MIB
+    subprocess.run(["fallocate", "--length", str(length), mount + "/other"], check=True)
 
 
 @test
@@ -135,6 +136,24 @@ def a_follower_that_returns_to_a_nearly_full_disk_waits_for_space() -> None:
         small.start().wait_up()
         wait_log(small, "this node lags until it can swap them")
         os.remove(mount + "/other")
+        await_catching_up(small, leader)
+
+
+@test
+def a_follower_that_can_no_longer_swap_waits_at_an_earlier_entry() -> None:
+    need_real_sizes()
+    small_node = 'case " $* " in *"/node-3 "*) ulimit -d 92000; ulimit -v {};; esac; exec'
+    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), small_node.format(64 << 20))
+    with filled(cluster, 90, "z") as (leader, _, small):
+        await_catching_up(small, leader)
+        small.kill()
+        expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", os.urandom(VALUE_BYTES))), {"OK": 1}, "the reply")
+        limited(cluster, small_node.format(122000))
+        small.start().wait_up()
+        wait_log(small, "this node lags until it can swap them (ulimit -v")
+        small.stop()
+        limited(cluster, small_node.format(64 << 20))
+        small.start().wait_up()
         await_catching_up(small, leader)
 
 

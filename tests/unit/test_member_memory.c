@@ -17,6 +17,7 @@
 #include "store/search.h"
 #include "store/settings.h"
 #include "tests/unit/fake_group.h"
+#include "cmd/lockstepd/node/limits/traffic.h"
 #include "tests/unit/suite.h"
 
 #define MB ((uint64_t)1024 * 1024)
@@ -137,11 +138,6 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
 {
     (void)executor;
     return 0;
-}
-uint64_t replica_leader(const struct replica *replica)
-{
-    (void)replica;
-    return 1;
 }
 bool replica_is_leader(const struct replica *replica)
 {
@@ -295,6 +291,22 @@ START_TEST(a_learner_that_cannot_swap_counts)
     ck_assert_uint_le(memory.least.learner_free, 2 * 200 * MB);
     ck_assert_uint_eq(config.maxmemory_safe, 300 * MB);
     node_without_swap = 0;
+}
+END_TEST
+
+START_TEST(without_swap_a_write_fits_at_a_follower_of_the_same_size)
+{
+    struct account account = {0};
+    struct replica_windows windows = {0};
+
+    config = (struct config){.account = &account, .windows = &windows};
+    n_groups = 1;
+    traffic_limit(NULL, 120 * MB, INT64_MAX, false);
+    ck_assert_uint_eq(account.write_max, 30 * MB);
+    n_groups = 3; /* each node may come to lead one */
+    traffic_limit(NULL, 120 * MB, INT64_MAX, false);
+    ck_assert_uint_eq(account.write_max, 12 * MB);
+    config = (struct config){0};
 }
 END_TEST
 
@@ -573,6 +585,7 @@ int main(void)
     suite_add_tcase(suite, tests);
     tcase_add_test(tests, the_smallest_voter_of_all_groups_counts);
     tcase_add_test(tests, a_learner_that_cannot_swap_counts);
+    tcase_add_test(tests, without_swap_a_write_fits_at_a_follower_of_the_same_size);
     tcase_add_test(tests, data_from_before_the_default_limit_raises_it);
     tcase_add_test(tests, a_scratch_disk_adds_room_only_for_values_that_every_voter_can_spill);
     tcase_add_test(tests, one_group_may_take_most_and_gives_way_to_others);

@@ -34,7 +34,9 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
         return;
     }
     const uint64_t left = limit.rlim_cur - min_u64(used, limit.rlim_cur);
-    budget->has_address_limit = budget->has_address_limit || resource == RLIMIT_AS;
+    if (resource == RLIMIT_AS) {
+        budget->address_bytes = max_u64(left, 1);
+    }
     if (left < budget->rlimit_bytes) {
         budget->rlimit_bytes = left;
         budget->rlimit_name = from;

@@ -534,7 +534,10 @@ static void note_claims(struct node_memory *m)
 /* Returns why a file takes as much of this node's limit as the heap does, or NULL. */
 static const char *why_files_count(const struct node_memory *m)
 {
-    if (m->budget.has_address_limit) {
+    /* A process maps more than it uses. */
+    const uint64_t mapped = 2 * m->budget.bytes + traffic_bytes_max(m->budget.n_groups);
+
+    if (m->budget.address_bytes != 0 && m->budget.address_bytes < mapped) {
         return "ulimit -v counts mapped files, and ulimit -d would not";
     }
     return !m->budget.counts_mappings && swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
@@ -553,19 +556,24 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
 }
 
-/* Leaders may have taken an entry while this node could swap. If its disk has filled up since, the entry must wait. */
+/* Leaders may have taken an entry while this node could swap, or before it joined. A lack of disk space passes, so the
+ * node waits unless all copies fit. Otherwise the wait may last, so it does that only if the entry would surely end it.
+ */
 static bool holds_entries_cb(void *ctx, uint64_t bytes)
 {
     struct node_memory *m = ctx;
 
-    if (bytes < SWAPPABLE_BYTES_MIN || is_overruled(m) || why_files_count(m) != NULL) {
+    if (bytes < SWAPPABLE_BYTES_MIN || is_overruled(m)) {
         return true;
     }
-    const bool fits = measure_cb(ctx) + (TRAFFIC_COPIES - 1) * bytes <= m->budget.bytes;
-    const char *why = fits ? NULL : swap_why_blocked(TRAFFIC_COPIES * bytes);
+    const char *lasting = why_files_count(m);
+    const bool fits = measure_cb(ctx) + (TRAFFIC_COPIES - (lasting != NULL ? 2 : 1)) * bytes <= m->budget.bytes;
+    const char *why = fits ? NULL : lasting != NULL ? lasting : swap_why_blocked(TRAFFIC_COPIES * bytes);
     if (why != NULL && !m->declines_entries) {
-        node_log(m->node, 1, "entries of %llu MB don't fit into memory: this node lags until it can swap them (%s)",
-                 (unsigned long long)(bytes >> 20), why);
+        node_log(
+            m->node, 1,
+            "entries of %llu MB don't fit into memory: this node lags until it can swap them (%s), or gets a snapshot",
+            (unsigned long long)(bytes >> 20), why);
     }
     m->declines_entries = why != NULL;
     return why == NULL;

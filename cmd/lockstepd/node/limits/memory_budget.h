@@ -12,7 +12,7 @@ struct memory_budget {
     uint64_t rlimit_bytes; /* what the resource limits left at the start; UINT64_MAX: there are none */
     const char *rlimit_name;
     bool rlimit_is_data;    /* the resource limit is ulimit -d */
-    bool has_address_limit; /* there is a ulimit -v, even if another limit is lower */
+    uint64_t address_bytes; /* what ulimit -v left at the start, even if another limit is lower; 0: there is none */
     uint64_t rlimit_used;   /* bytes that counted against the limit at the start */
     /* The owner sets the remaining fields. */
     unsigned n_sharing; /* the nodes that share the machine or the cgroup equally; 0 counts as 1 */

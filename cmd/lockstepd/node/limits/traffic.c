@@ -31,8 +31,7 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, 
     const uint64_t own_max = own_free / account_write_copies(a);
     a->flying_max = min_u64(own_max, least_free / follower_copies(n_leaders)) / 2;
     c->windows->bytes = a->flying_max;
-    const uint64_t write_max =
-        min_u64(own_max, (n_leaders > 1 ? least_free : smaller_free) / follower_copies(n_leaders));
+    const uint64_t write_max = a->n_links > 0 ? min_u64(own_max, least_free / follower_copies(n_leaders)) : own_max;
     /* Each group collects the parts of effects that fill several entries, and all may do so at once. */
     const uint64_t effects_max = n_groups == 1 ? write_max
                                                : max_u64(min_u64(write_max, c->entry_bytes_max),
