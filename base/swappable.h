@@ -7,8 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Frames of small entries, and the parts of long ones, are smaller. Windows bound those. */
-#define SWAPPABLE_BYTES_MIN ((size_t)1280 * 1024)
+#include "base/refusable.h"
+
+/* Windows bound what smaller blocks take. */
+#define SWAPPABLE_BYTES_MIN REFUSABLE_BYTES_MIN
 
 /* Returns whole pages of a file, or NULL if the block belongs on the heap. Only the server defines it. */
 void *swap_block_new(size_t bytes) __attribute__((weak));
@@ -33,13 +35,13 @@ static inline void *swappable_aligned_alloc(size_t alignment, size_t bytes)
     return block != NULL ? block : aligned_alloc(alignment, bytes);
 }
 
-/* As realloc, but only the first `used` bytes are sure to be kept. `used` is at most `bytes`. */
+/* As refusable_realloc, but only the first `used` bytes are sure to be kept. `used` is at most `bytes`. */
 static inline void *swappable_realloc(void *old, size_t used, size_t bytes)
 {
     void *block = swappable_mapped(bytes);
 
     if (block == NULL) {
-        return realloc(old, bytes);
+        return refusable_realloc(old, used, bytes);
     }
     if (old != NULL) {
         memcpy(block, old, used);

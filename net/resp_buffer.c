@@ -9,8 +9,6 @@
 /* A cleared buffer keeps at most this much memory. */
 #define KEEP_BYTES_MAX (16u * 1024)
 #define FIRST_BYTES 512u
-/* A buffer doubles up to this size. Then it grows by an eighth, since its capacity counts against memory limits. */
-#define DOUBLED_BYTES_MAX (1024u * 1024)
 
 void resp_buffer_init(struct resp_buffer *b)
 {
@@ -38,11 +36,9 @@ static char *grow(struct resp_buffer *b, size_t len, bool is_swappable)
         b->full = true;
         return NULL;
     }
-    size_t capacity = b->capacity < FIRST_BYTES ? FIRST_BYTES : b->capacity;
-    while (capacity < b->len + len) {
-        capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
-    }
-    char *data = is_swappable ? swappable_realloc(b->data, b->len, capacity) : realloc(b->data, capacity);
+    const size_t capacity = refusable_capacity(b->capacity < FIRST_BYTES ? FIRST_BYTES : b->capacity, b->len + len);
+    char *data =
+        is_swappable ? swappable_realloc(b->data, b->len, capacity) : refusable_realloc(b->data, b->len, capacity);
     if (data == NULL) {
         b->failed = true;
         return NULL;

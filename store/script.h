@@ -18,6 +18,9 @@
  * 0 if all have the flag no-writes, else 1. */
 #define SCRIPT_WRITES_COMMAND "lockstep.writes"
 
+/* The error for a request whose reply this node can't hold. */
+#define STORE_REPLY_NO_MEMORY "TRYAGAIN out of memory: not executed"
+
 struct store_interpreters;
 struct store_scripts;
 

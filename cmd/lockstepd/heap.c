@@ -1,12 +1,17 @@
 /* Makes the blocks of node/limits/swap.h a part of the heap, so that whoever gets an entry can free it without knowing
  * where it lies. The linker sends the program's calls of `free` and `realloc` here. A program without this file gets no
- * such blocks. Any thread. */
+ * such blocks, and is refused none (base/refusable.h). Any thread. */
 #include "base/swappable.h"
 #include "cmd/lockstepd/node/limits/swap.h"
 
 void *swap_block_new(size_t bytes)
 {
     return swap_map(bytes);
+}
+
+bool heap_has_room(size_t bytes)
+{
+    return swap_heap_has_room(bytes);
 }
 
 /* Few blocks of malloc are aligned to a page. */

@@ -371,6 +371,13 @@ static uint64_t reply_bytes(const struct store_request *r)
     return is_short || r->command->reply_size == REPLY_SIZE_NUMBER ? IDMP_RECORD_BYTES_MAX : IDMP_RECORD_REPLY_MAX;
 }
 
+/* Every replica executes a read whose reply IDMP keeps, and can't give it up. Only a fast one surely needs little
+ * working memory. */
+static bool may_need_memory(const struct store_request *r)
+{
+    return (r->command->flags & COMMAND_FAST) == 0 && guard_changes_nothing(r->command, r->argv, r->argc);
+}
+
 uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     struct store_request r = {.argv = argv, .argc = argc};
@@ -386,6 +393,7 @@ uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsign
         return record;
     }
     g->loose_bytes += guard.has_idmp ? reply_bytes(&r) : 0;
+    g->is_unbounded = g->is_unbounded || (guard.has_idmp && may_need_memory(&r));
     return record + growth_of(g, &r);
 }
 
@@ -397,6 +405,7 @@ void store_growth_bound(struct store_growth *g, const struct store_request *requ
         if (one.command != NULL) {
             g->database = one.database;
             replies += g->has_idmp ? reply_bytes(&one) : 0;
+            g->is_unbounded = g->is_unbounded || (g->has_idmp && may_need_memory(&one));
             g->bytes += growth_of(g, &one);
         }
     }

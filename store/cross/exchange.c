@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/refusable.h"
 #include "store/budgets.h"
 #include "store/entry/format.h"
 #include "store/guards/guard.h"
@@ -182,7 +183,7 @@ static bool take_replies(struct store_scripts *s, unsigned shard, struct exchang
         const uint8_t *from = report->replies.at;
         reply_skip(&report->replies);
         const size_t len = (size_t)(report->replies.at - from);
-        void *copy = malloc(len);
+        void *copy = refusable_malloc(len);
         answer(s, &x->tickets[i], (struct iovec){copy != NULL ? memcpy(copy, from, len) : NULL, len});
     }
     return report->n == 0;
@@ -380,7 +381,7 @@ void exchange_fill(struct store_scripts *s, size_t first, struct reply_record *r
         return;
     }
     const size_t begin = x->gaps[first].at, end = replies->len;
-    uint8_t *tail = malloc(end - begin + 1);
+    uint8_t *tail = refusable_malloc(end - begin + 1);
     if (tail == NULL) {
         speculation_fail(s, STORE_FAILURE_LATER);
         return;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/refusable.h"
 #include "store/command.h"
 #include "store/commands/ledger/send.h"
 #include "store/entry/format.h"
@@ -29,7 +30,8 @@ void store_transcript_clear(struct store_transcript *t)
 bool store_transcript_add_reply(struct store_transcript *t, unsigned shard, struct iovec reply)
 {
     struct store_transcript_part *part = &t->parts[shard];
-    void *copy = part->frame.iov_base != NULL && part->reply.iov_base == NULL ? malloc(reply.iov_len + 1) : NULL;
+    const bool is_due = part->frame.iov_base != NULL && part->reply.iov_base == NULL;
+    void *copy = is_due ? refusable_malloc(reply.iov_len + 1) : NULL;
 
     if (copy != NULL) {
         part->reply = (struct iovec){memcpy(copy, reply.iov_base, reply.iov_len), reply.iov_len};

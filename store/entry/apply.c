@@ -55,18 +55,11 @@ __attribute__((always_inline)) static inline void execute(struct store_call *cal
     hooks->executed(hooks->ctx, command, argv, argc);
 }
 
-/* Execute a read inside an entry. The owner may abandon the reply meanwhile (store/reply_discard.h). */
 __attribute__((noinline)) static void execute_read(struct store_call *call, const struct store_apply_hooks *hooks)
 {
-    struct store *store = call->store;
-    if (call->reply->ops == &reply_discard_ops) {
-        return;
-    }
-    store->running.read_sink = call->reply;
-    execute(call, hooks);
-    store->running.read_sink = NULL;
-    if (store->running.given_up) {
-        store_read_aborted(store);
+    if (pause_read_begins(call->store, call->reply)) {
+        execute(call, hooks);
+        pause_read_ends(call->store);
     }
 }
 

@@ -5,8 +5,7 @@
 
 #include "base/levels.h"
 #include "base/number.h"
-#include "base/swappable.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/parts.h"
 #include "store/snapshot/format.h"
@@ -63,10 +62,8 @@ static void append(struct parts *parts, const uint8_t *bytes, size_t len)
     assert(len > 0);
     if (parts->data == NULL || parts->len + len > parts->capacity) {
         parts->capacity = min_u64(2 * (parts->len + len), JOINED_BYTES_MAX);
-        parts->data = swappable_realloc(parts->data, parts->len, parts->capacity);
-        if (parts->data == NULL) {
-            memory_exhausted(parts->capacity);
-        }
+        void *data = swappable_realloc(parts->data, parts->len, parts->capacity);
+        parts->data = data != NULL ? data : must_realloc(parts->data, parts->capacity);
     }
     memcpy(parts->data + parts->len, bytes, len);
     parts->len += len;

@@ -21,4 +21,9 @@ void guarded_reply_begin(const struct guarded *guarded, const struct store_reque
 void guarded_run(struct store *store, const struct store_request *transaction, unsigned level,
                  struct store_reply *reply, const struct store_apply_hooks *hooks);
 
+/* These enclose a read under IDMP, which writes its reply to `record`. The read ends early if the reply gets too long
+ * to keep. `to` then gets an error, and otherwise the reply; it may be NULL. */
+void idmp_read_begin(struct store *store, struct reply_record *record);
+void idmp_read_end(struct store *store, struct reply_record *record, struct store_reply *to);
+
 #endif

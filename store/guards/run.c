@@ -150,32 +150,39 @@ static bool changes_nothing(const struct store_call *call)
     return guard_changes_nothing(call->command, call->argv, call->argc);
 }
 
-/* All replicas execute a read wrapped in IDMP, since they store its reply. If the reply gets too long to store, the
- * read ends with an error. */
-static void execute_idmp_read(struct store_call *call)
+void idmp_read_begin(struct store *store, struct reply_record *record)
 {
-    struct store *store = call->store;
-    struct store_reply *to = call->reply;
-    struct reply_record record;
-    reply_record_init(&record);
-    record.max = IDMP_RECORD_REPLY_MAX;
-    call->reply = &record.reply;
-    store->running.enough = &record.failed;
-    call->command = store_command_as_read(call->command, call->argv, call->argc);
-    call_execute(call);
+    reply_record_init(record);
+    record->max = IDMP_RECORD_REPLY_MAX;
+    store->running.enough = &record->failed;
+}
+
+void idmp_read_end(struct store *store, struct reply_record *record, struct store_reply *to)
+{
     store->running.enough = NULL;
-    if (record.lacks_memory) {
+    if (record->lacks_memory) {
         memory_exhausted(IDMP_RECORD_REPLY_MAX);
     }
     if (store->running.given_up) {
         store_read_aborted(store);
     }
-    if (record.failed) {
+    if (record->failed) {
         reply_error_text(to, IDMP_RECORD_READ_TOO_LONG);
-    } else {
-        reply_play_bytes(record.data, record.len, to);
+    } else if (to != NULL) {
+        reply_play_bytes(record->data, record->len, to);
     }
-    reply_record_fini(&record);
+    reply_record_fini(record);
+}
+
+static void execute_idmp_read(struct store_call *call)
+{
+    struct store_reply *to = call->reply;
+    struct reply_record record;
+    idmp_read_begin(call->store, &record);
+    call->reply = &record.reply;
+    call->command = store_command_as_read(call->command, call->argv, call->argc);
+    call_execute(call);
+    idmp_read_end(call->store, &record, to);
 }
 
 static void execute_idmp(struct store_call *call)
@@ -312,8 +319,11 @@ static void run_queued(struct store *store, const struct store_command *command,
     database_select(store, queued->database);
     if (once) {
         execute_idmp(&call);
-    } else {
+    } else if ((command->flags & COMMAND_READ) == 0) {
         call_execute(&call);
+    } else if (pause_read_begins(store, reply)) {
+        call_execute(&call);
+        pause_read_ends(store);
     }
     (void)pause_after(store, KEYSPACE_WORK_KEY);
 }

@@ -173,9 +173,9 @@ bool keyspace_has_fills(const struct store *store);
 /* Ends the fills of all databases. If keyspace_has_fills, this is one mutation, whose change has no name. */
 void keyspace_end_fills(struct store *store);
 
-/* A write calls this before it allocates memory that its arguments don't bound. By then it will have made at least
- * `bytes` for the dataset, and hold `working_bytes` beside it. The result is always true outside a speculation. If it
- * is false, the request is refused, and the write must end without that memory, with any reply. */
+/* A command calls this before it allocates memory that its arguments don't bound. By then it will have made a value of
+ * at least `bytes`, and hold `working_bytes` beside it. The result is always true outside a speculation. If it is
+ * false, the request is refused, and the command must end without that memory, with any reply. */
 bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes);
 
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,

@@ -57,6 +57,21 @@ bool store_is_reading(const struct store *store)
     return store->running.read_sink != NULL;
 }
 
+bool pause_read_begins(struct store *store, struct store_reply *reply)
+{
+    const bool is_wanted = reply->ops != &reply_discard_ops;
+    store->running.read_sink = is_wanted ? reply : NULL;
+    return is_wanted;
+}
+
+void pause_read_ends(struct store *store)
+{
+    store->running.read_sink = NULL;
+    if (store->running.given_up) {
+        store_read_aborted(store);
+    }
+}
+
 bool pause_ask(struct store *store)
 {
     if (store->running.given_up) {

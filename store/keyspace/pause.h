@@ -18,6 +18,11 @@ static inline bool pause_after(struct store *store, uint64_t work)
     return store->local.work < PAUSE_EVERY || pause_ask(store);
 }
 
+/* These enclose a read inside an entry, which ends early if the owner abandons its reply (store/reply_discard.h). The
+ * first returns false if the owner has done so already; the read is then skipped. */
+bool pause_read_begins(struct store *store, struct store_reply *reply);
+void pause_read_ends(struct store *store);
+
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len);
 /* Zeroes `len` bytes, and may pause. */
 void pause_clear(struct store *store, void *to, size_t len);

@@ -1,4 +1,4 @@
-#include "base/array.h"
+#include "base/refusable.h"
 #include "store/reply_record.h"
 
 #include <assert.h>
@@ -28,15 +28,16 @@ static bool reserve(struct reply_record *record, size_t len)
     if (record->capacity - record->len >= len) {
         return true;
     }
-    size_t capacity = record->capacity == 0 ? FIRST_BYTES : record->capacity;
-    while (capacity - record->len < len) {
-        capacity *= 2;
-    }
-    if (!ARRAY_RESIZE(record->data, record->capacity, capacity)) {
+    const size_t capacity =
+        refusable_capacity(record->capacity == 0 ? FIRST_BYTES : record->capacity, record->len + len);
+    uint8_t *data = refusable_realloc(record->data, record->len, capacity);
+    if (data == NULL) {
         record->failed = true;
         record->lacks_memory = true;
         return false;
     }
+    record->data = data;
+    record->capacity = capacity;
     return true;
 }
 

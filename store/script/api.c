@@ -254,6 +254,9 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
     if (!run_time(s, argv, argc, &reply->reply) && !run_select(s, argv, argc, &reply->reply) && command != NULL) {
         run_command(s, command, argv, argc);
     }
+    if (s->ended == NULL && reply->lacks_memory) {
+        s->ended = STORE_REPLY_NO_MEMORY; /* an error of the command would leave the script's earlier writes in place */
+    }
     if (s->ended != NULL) {
         interpreter_poll(lua);
     }

@@ -91,8 +91,13 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
     struct store_scripts *s = ctx;
     struct budget *b = &s->budget;
     const struct overlay *o = &s->overlay;
-    if (o->reads || s->ended != NULL) {
-        return o->reads;
+    const bool is_only_here = o->reads && s->measure == NULL; /* the log gets no read of a script */
+    if (is_only_here || s->ended != NULL) {
+        return is_only_here;
+    }
+    if (o->reads) { /* the value that it builds is not stored */
+        working_bytes += saturating_sub(bytes, saturating_sub(memory_bytes(o->store->memory), o->allocated_before));
+        bytes = 0;
     }
     const bool is_exact =
         s->measure != NULL && (o->store->running.call->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;

@@ -7,6 +7,7 @@
 #include "store/command.h"
 #include "store/commands/growth.h"
 #include "store/cross/value.h"
+#include "store/guards/guarded.h"
 #include "store/keyspace/state.h"
 #include "store/reply_discard.h"
 #include "store/speculation/overlay_indexes.h"
@@ -29,13 +30,21 @@ static bool stores_result(const struct store_command *command)
 static void run_command(struct store_scripts *s, const struct store_request *r, bool has_idmp,
                         struct store_reply *reply)
 {
-    if (has_idmp || (r->command->flags & COMMAND_READ) == 0 ||
-        (s->store->local.tier != NULL && growth_reads_many(s->store, r))) {
-        speculation_command(s, r->command, &(struct store_queued){r->argv, r->argc, r->database},
+    const struct store_queued words = {r->argv, r->argc, r->database};
+    if (has_idmp && guard_changes_nothing(r->command, r->argv, r->argc)) {
+        struct reply_record record;
+        idmp_read_begin(s->overlay.store, &record);
+        speculation_command(s, store_command_as_read(r->command, r->argv, r->argc), &words, &record.reply);
+        idmp_read_end(s->overlay.store, &record, reply);
+    } else if ((r->command->flags & COMMAND_READ) == 0 ||
+               (s->store->local.tier != NULL && growth_reads_many(s->store, r))) {
+        speculation_command(s, r->command, &words,
                             reply != NULL ? reply : &(struct store_reply){.ops = &reply_discard_ops});
-        speculation_check_database(s, r);
-        s->state.spoiled = s->state.spoiled || speculation_may_differ(s, r);
+    } else {
+        return;
     }
+    speculation_check_database(s, r);
+    s->state.spoiled = s->state.spoiled || speculation_may_differ(s, r);
 }
 
 /* A measured request's reply is not sent, so the order of its parts does not matter. */
@@ -234,7 +243,7 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
         return speculation_answer(s, to, replies, begin);
     }
     replies->len = begin;
-    replies->failed = false;
+    replies->failed = replies->lacks_memory = false;
     struct store_request unwatched = *request; /* the apply must not check the watched keys again */
     unwatched.n_watches = 0;
     if (fits && log_request(s, &unwatched, to) == STORE_SPECULATION_LOGGED) {

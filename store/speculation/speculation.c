@@ -279,7 +279,7 @@ static void refuse(struct store_scripts *s, struct reply_record *replies, size_t
 {
     replies->len = begin;
     replies->max = 0;
-    replies->failed = false;
+    replies->failed = replies->lacks_memory = false;
     replies->reply.ops->error(&replies->reply, error, strlen(error));
     if (s->effects.count > 0 || s->effects_lost) {
         budget_discard(s);
@@ -376,10 +376,11 @@ static bool ask_cb(void *ctx)
 /* The error for which the request's effects must be discarded, or NULL. */
 static const char *error_of_run(const struct store_scripts *s, const struct reply_record *replies)
 {
-    return s->ended != NULL  ? s->ended
-           : replies->failed ? "ERR the reply of the script is too large: not executed"
-           : s->effects_lost ? "ERR the script changes too much at once: not executed"
-                             : NULL;
+    return s->ended != NULL        ? s->ended
+           : replies->lacks_memory ? STORE_REPLY_NO_MEMORY
+           : replies->failed       ? "ERR the reply of the script is too large: not executed"
+           : s->effects_lost       ? "ERR the script changes too much at once: not executed"
+                                   : NULL;
 }
 
 /* Adds the request's effects to the batch. If the request must be refused after all, sets `error` and adds nothing. */

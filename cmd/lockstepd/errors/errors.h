@@ -11,6 +11,7 @@
 #include "store/database_rules.h"
 #include "store/merge.h"
 #include "store/idmp.h"
+#include "store/script.h"
 #include "store/settings.h"
 
 /* Each text is a constant, ERROR_TRYAGAIN for example. Some are formats for call_error. */

@@ -38,6 +38,17 @@ static_assert(sizeof(struct event) == 32, "part of the format");
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
+/* Returns at least what write_args appends. */
+static size_t args_bytes(const struct iovec *words, unsigned n)
+{
+    size_t bytes = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        bytes += words[i].iov_len + RESP_HEAD_MAX;
+    }
+    return bytes;
+}
+
 static void write_args(struct resp_buffer *to, const struct iovec *words, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
@@ -48,7 +59,7 @@ static void write_args(struct resp_buffer *to, const struct iovec *words, unsign
 /* Append an event up to its payload, and reserve `room` bytes for the payload. Returns NULL if out of memory. */
 static char *begin(struct resp_buffer *to, const struct event *event, const char *word, struct iovec name, size_t room)
 {
-    char *at = resp_buffer_reserve(to, sizeof *event + event->word_len + name.iov_len + room);
+    char *at = resp_buffer_reserve_swappable(to, sizeof *event + event->word_len + name.iov_len + room);
 
     if (at != NULL) {
         memcpy(at, event, sizeof *event);
@@ -66,6 +77,8 @@ static char *begin(struct resp_buffer *to, const struct event *event, const char
 /* The command's length is only known after it is written, so the event's header is corrected then. */
 static void write_command(struct resp_buffer *to, size_t begun, const struct store_effect *effect)
 {
+    (void)resp_buffer_reserve_swappable(to, args_bytes(effect->head, effect->n_head) +
+                                                args_bytes(effect->tail, effect->n_tail) + RESP_HEAD_MAX);
     resp_write_array(to, (size_t)effect->n_head + effect->n_tail);
     write_args(to, effect->head, effect->n_head);
     write_args(to, effect->tail, effect->n_tail);

@@ -217,6 +217,7 @@ static bool scan_blocks(struct ring_files *files, int fd, uint64_t number, uint6
         ok = files->found(files->ctx, &place);
         place.at += (uint32_t)sizeof head + head.len;
     }
+    ok = ok && !events.failed;
     resp_buffer_fini(&events);
     *whole_bytes = place.at;
     return ok;

@@ -419,9 +419,9 @@ static void work(struct tunnel *t)
 
     list_remove(&t->woken);
     if (t->ops != NULL && (t->in.failed || t->out.failed)) {
-        const struct tunnel_end lost = {.reason = TUNNEL_LOST};
-        notify_end(t, &lost);
-        tunnel_close(t, lost);
+        const struct tunnel_end overflow = {.reason = TUNNEL_OVERFLOW};
+        notify_end(t, &overflow);
+        tunnel_close(t, overflow);
     }
     compact(&t->in, &t->in_at);
     if (again) {

@@ -28,7 +28,7 @@ struct tunnel_frame {
 /* Why a tunnel ended; part of the wire format. From TUNNEL_CLOSED on, all of the other end's output has arrived. */
 enum tunnel_reason {
     TUNNEL_LOST,     /* bytes may be missing in both directions */
-    TUNNEL_OVERFLOW, /* as TUNNEL_LOST, because the other end had too much to send */
+    TUNNEL_OVERFLOW, /* as TUNNEL_LOST, because one end had too much to hold: a retry would fail, too */
     TUNNEL_CLOSED,
     TUNNEL_UNFIT, /* another node of the shard should be tried */
     TUNNEL_MOVED, /* in `group` (destination_position_of), `slot` belongs to `owner` since `epoch` */
@@ -53,7 +53,7 @@ struct tunnel {
     /* public */
     const struct tunnel_ops *ops;
     void *owner;
-    struct resp_buffer out; /* append to it, then call tunnel_wake. If that fails, the tunnel is lost */
+    struct resp_buffer out; /* append to it, then call tunnel_wake. If that fails, the tunnel overflows */
     bool is_stalled;        /* the other end gets no new window. Call tunnel_wake after clearing it */
     /* public, read only */
     uint64_t sent, received; /* byte counts since the tunnel was opened */

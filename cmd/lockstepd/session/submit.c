@@ -150,7 +150,11 @@ size_t submit_bytes(const struct session *s)
 {
     const struct session_routing *r = s->routing;
 
-    return r != NULL ? router_queue_bytes(&r->queue) + r->staging.request_bytes + r->staging.replies.capacity : 0;
+    if (r == NULL) {
+        return 0;
+    }
+    return router_queue_bytes(&r->queue) + r->staging.request_bytes + r->staging.replies.capacity +
+           r->staging.part_bytes;
 }
 
 /* A remote session needs no router, since the client's node has chosen the destination of its requests. */

@@ -112,22 +112,17 @@ bool account_has_plenty(const struct account *a, uint64_t bytes)
     return a == NULL || (account_free(a) > (account_write_copies(a) + 1) * bytes && !exceeds(bytes, a->flying_max));
 }
 
-static bool is_fatal(const struct account *a, uint64_t bytes)
-{
-    return exceeds(a->used_bytes + bytes, a->fatal_bytes);
-}
-
-/* True if `bytes` more don't end this node, after taking back all that can be. */
-static bool fits_at_all(struct account *a, uint64_t bytes)
+bool account_reserve_below(struct account *a, uint64_t bytes, uint64_t most)
 {
     measure(a);
-    if (is_fatal(a, bytes) && !a->is_trimmed) {
+    if (exceeds(a->used_bytes + bytes, most) && !a->is_trimmed) {
         trim(a);
     }
-    while (is_fatal(a, bytes) && store_interpreters_shrink(&a->interpreters, true)) {
+    while (exceeds(a->used_bytes + bytes, most) && store_interpreters_shrink(&a->interpreters, true)) {
         trim(a);
     }
-    return !is_fatal(a, bytes);
+    a->refusals += exceeds(a->used_bytes + bytes, most);
+    return !exceeds(a->used_bytes + bytes, most);
 }
 
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
@@ -152,12 +147,12 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
     }
     a->first = *ticket == a->first.ticket ? (struct account_waiter){0} : a->first;
     *ticket = 0;
-    const uint64_t resident_copies = a->swaps ? 1 : account_write_copies(a);
-    if (!exceeds(bytes, a->write_max) && (is_granted || fits_at_all(a, resident_copies * bytes))) {
-        return ACCOUNT_GRANTS;
+    if (exceeds(bytes, a->write_max)) {
+        a->refusals++;
+        return ACCOUNT_REFUSES;
     }
-    a->refusals++;
-    return ACCOUNT_REFUSES;
+    const uint64_t resident = (a->swaps ? 1 : account_write_copies(a)) * bytes;
+    return is_granted || account_reserve_below(a, resident, a->fatal_bytes) ? ACCOUNT_GRANTS : ACCOUNT_REFUSES;
 }
 
 static void set_claim(struct account *a, struct account_claim *claim, uint64_t bytes)

@@ -69,6 +69,9 @@ static inline size_t account_cache_bytes(const struct account *account)
 bool account_grants(struct account *account, uint64_t held, uint64_t more);
 /* Like account_grants, for work that fails if the answer is no. That counts as a refusal. */
 bool account_reserve(struct account *account, uint64_t held, uint64_t more);
+/* The last resort, for work that may use the margin above the account's limit. True if `bytes` more keep the process
+ * within `most` bytes, after taking back all that can be. 0 means no bound. Otherwise that counts as a refusal. */
+bool account_reserve_below(struct account *account, uint64_t bytes, uint64_t most);
 
 /* A write is copied to its batch, the log, the links and the data, and none of that can be refused later. If the
  * account can't grant the copies, or the writes would exceed `flying_max`, they go one at a time, and the

@@ -216,7 +216,7 @@ static void reply_drawn(struct store_call *call, const struct value *hash)
 /* Returns the ranks of the unexpired fields in an array that the caller frees, or NULL if memory is exhausted. */
 static uint64_t *live_ranks(const struct store_call *call, const struct value *hash, uint64_t live)
 {
-    uint64_t *ranks = malloc(live * sizeof *ranks);
+    uint64_t *ranks = keyspace_admits(call->store, 0, live * sizeof *ranks) ? malloc(live * sizeof *ranks) : NULL;
     struct cursor cursor;
     bool more = ranks != NULL && value_at(hash, 0, &cursor);
     for (uint64_t rank = 0, n = 0; more && n < live; rank++) {

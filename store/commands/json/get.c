@@ -54,6 +54,12 @@ static bool select_path(struct json_request *r, struct iovec path)
     return json_request_path(r, path) && (json_select(&r->document, &r->path, &r->matches) || json_request_ok(r));
 }
 
+/* Adds a match to the results. Paths and keys may repeat, so no document bounds their size. */
+static bool write_match(struct json_request *r, const struct json_node *node)
+{
+    return json_write(&r->document, node, &r->results) && json_needs(&r->document, 0, r->results.len);
+}
+
 /* Writes an array of all matches. For a legacy path, writes only the first match, if there is one. */
 static void write_matches(struct json_request *r, bool is_legacy)
 {
@@ -61,7 +67,7 @@ static void write_matches(struct json_request *r, bool is_legacy)
     json_buffer_add(&r->results, "[", !is_legacy);
     for (size_t i = 0; i < n; i++) {
         json_buffer_add(&r->results, ",", i > 0);
-        (void)json_write(&r->document, &r->matches.at[i], &r->results);
+        (void)write_match(r, &r->matches.at[i]);
     }
     json_buffer_add(&r->results, "]", !is_legacy);
 }
@@ -84,7 +90,10 @@ static void indent(struct json_request *r, const struct options *o, size_t offse
     for (size_t at = 0; json_check(&r->document, plain.status) && at < plain.len && r->results.status == JSON_OK;) {
         const size_t before = r->results.len;
         at += json_indent(arg_span(plain.data + at, plain.len - at), &style, &r->results);
-        (void)json_work(&r->document, r->results.len - before);
+        if (!json_work(&r->document, r->results.len - before) ||
+            !json_needs(&r->document, 0, r->results.len + plain.len)) {
+            break;
+        }
     }
     json_buffer_fini(&plain);
 }
@@ -161,7 +170,7 @@ static void get_expanded(struct json_request *r, const struct options *o)
         json_buffer_add(&r->results, &r->matches.n, sizeof r->matches.n);
         for (size_t j = 0; j < r->matches.n; j++) {
             const size_t offset = r->results.len;
-            if (json_write(&r->document, &r->matches.at[j], &r->results) && r->format == JSON_AS_SCALAR) {
+            if (write_match(r, &r->matches.at[j]) && r->format == JSON_AS_SCALAR) {
                 indent(r, o, offset);
                 if (memchr(r->results.data + offset, 0, r->results.len - offset) != NULL) {
                     (void)json_request_fail(r, "ERR INDENT, NEWLINE and SPACE must not contain a NUL");

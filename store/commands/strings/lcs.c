@@ -199,7 +199,8 @@ static void compare(struct lcs *lcs)
         reply_error(lcs->call, "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
         return;
     }
-    lcs->table = malloc((lcs->rows + 1) * lcs->words * sizeof *lcs->table);
+    const size_t table_bytes = (lcs->rows + 1) * lcs->words * sizeof *lcs->table;
+    lcs->table = keyspace_admits(lcs->call->store, 0, table_bytes) ? malloc(table_bytes) : NULL;
     lcs->matches = calloc(BYTE_VALUES * lcs->words, sizeof *lcs->matches);
     lcs->common = malloc(lcs->columns + 1);
     if (lcs->table == NULL || lcs->matches == NULL || lcs->common == NULL) {

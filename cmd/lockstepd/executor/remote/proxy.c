@@ -216,7 +216,8 @@ static bool go_on_cb(struct exec_request *request)
 static void replace_reply(struct proxy *p, struct exec_request *request)
 {
     struct resp_buffer *frame = frame_of(p);
-    const char *text = exec_is_logged(request) ? ERROR_UNKNOWN : ERROR_REPLY_TOO_BIG;
+    const bool lacks_memory = (frame->failed && !frame->full) || p->record.lacks_memory;
+    const char *text = exec_is_logged(request) ? ERROR_UNKNOWN : lacks_memory ? ERROR_NO_MEMORY : ERROR_REPLY_TOO_BIG;
 
     request->outcome = exec_is_logged(request) ? EXEC_NOT_KNOWN : EXEC_REFUSED;
     frame->failed = frame->full = false;

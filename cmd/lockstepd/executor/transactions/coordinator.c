@@ -216,6 +216,10 @@ static bool exchange_cb(void *ctx, struct store_frame *frames, unsigned n, bool 
     }
     for (unsigned i = 0; i < n; i++) {
         const struct resp_buffer *reply = &c->parts[frames[i].shard].reply;
+        if (reply->failed) {
+            blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_REFUSED, .error = ERROR_NO_MEMORY});
+            return false;
+        }
         frames[i].reply = (struct iovec){reply->data, reply->len};
     }
     return true;
@@ -343,7 +347,6 @@ static void take_answer(struct executor *ex, unsigned shard, const struct txn_he
         c->holding_up |= (head->flags & TXN_BLOCKS_WORK) != 0 ? txn_bit(shard) : 0;
         c->awaited &= ~txn_bit(shard);
         c->voted |= head->kind == TXN_VOTE ? txn_bit(shard) : 0;
-        c->failed |= part->reply.failed ? txn_bit(shard) : 0;
     }
 }
 

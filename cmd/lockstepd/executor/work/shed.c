@@ -7,6 +7,11 @@
 #include "store/address_space.h"
 #include "store/reply_discard.h"
 
+static struct store_reply *sink_of_store(const struct shed *shed)
+{
+    return shed->tee != NULL ? &shed->tee->reply : shed->sink;
+}
+
 static size_t reply_bytes(struct store_reply *sink)
 {
     const struct reply_record *record = reply_record_of(sink);
@@ -31,23 +36,28 @@ bool shed_check(struct executor *ex, uint64_t now_us)
 {
     struct shed *shed = &ex->work.shed;
 
-    if (shed->sink == NULL || shed->ops != NULL) {
+    if (sink_of_store(shed) == NULL || shed->ops != NULL) {
         return shed->ops != NULL;
     }
-    const bool writes = ex->work.request->state == EXEC_WRITE && !store_is_reading(ex->config.store);
+    const bool writes =
+        (shed->tee != NULL || ex->work.request->state == EXEC_WRITE) && !store_is_reading(ex->config.store);
     if (!writes && shed->claim.due_us != 0) {
         store_give_back(ex->config.store); /* a busy store never releases unused memory by itself */
     }
     /* The claim includes what a write adds to the dataset, which is no reason to drop a short reply. */
-    if (writes && reply_bytes(shed->sink) < ACCOUNT_LARGE_BYTES) {
+    if (writes && (shed->sink == NULL || reply_bytes(shed->sink) < ACCOUNT_LARGE_BYTES)) {
         account_claim_end(ex->config.account, &shed->claim);
         return false;
     }
-    if (account_claim_check(ex->config.account, &shed->claim, now_us) || !take_back(shed->sink)) {
+    if (account_claim_check(ex->config.account, &shed->claim, now_us) ||
+        (shed->sink != NULL && !take_back(shed->sink))) {
         return false;
     }
-    shed->ops = shed->sink->ops;
-    shed->sink->ops = &reply_discard_ops;
+    if (shed->tee != NULL) {
+        shed->tee->record.failed = true; /* the outcome is then reported as forgotten */
+    }
+    shed->ops = sink_of_store(shed)->ops;
+    sink_of_store(shed)->ops = &reply_discard_ops;
     return true;
 }
 
@@ -56,10 +66,13 @@ void shed_finish(struct executor *ex, const struct exec_request *request)
     struct shed *shed = &ex->work.shed;
 
     account_claim_end(ex->config.account, &shed->claim);
-    if (shed->ops != NULL) {
+    if (shed->ops == NULL) {
+        return;
+    }
+    sink_of_store(shed)->ops = shed->ops;
+    shed->ops = NULL;
+    if (shed->sink != NULL) {
         const char *error = queue_reply_lost(request);
-        shed->sink->ops = shed->ops;
-        shed->ops = NULL;
         shed->sink->ops->error(shed->sink, error, strlen(error));
     }
 }

@@ -77,8 +77,8 @@ static bool ask_cb(void *ctx)
         meter_asked(ex->config.meter);
     }
     const uint64_t now_us = exec_now_us(ex);
-    if (coroutine_is_running(w->coroutine) && w->request != NULL && shed_check(ex, now_us) &&
-        w->request->state != EXEC_WRITE) {
+    if (coroutine_is_running(w->coroutine) && (w->request != NULL || w->shed.tee != NULL) && shed_check(ex, now_us) &&
+        w->request != NULL && w->request->state != EXEC_WRITE) {
         w->gave_up = true;
         return false;
     }

@@ -80,12 +80,32 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
     return ex->work.shed.sink;
 }
 
+/* Every replica executes the reads of a tagged record, so each must be able to give them up. */
+static struct store_reply *begin_tagged(const struct applying *a, unsigned i, struct store_reply *sink)
+{
+    struct executor *ex = a->executor;
+    struct store_reply *to = in_doubt_record_begins(a->tags, i, sink);
+
+    ex->work.shed.sink = sink;
+    ex->work.shed.tee = to == &ex->in_doubt.tee.reply ? &ex->in_doubt.tee : NULL;
+    return to;
+}
+
+static void end_tagged(const struct applying *a, unsigned i)
+{
+    struct shed *shed = &a->executor->work.shed;
+
+    in_doubt_record_ends(a->tags, i, a->has_mismatch);
+    shed_end(a->executor, shed, a->request);
+    shed->tee = NULL;
+}
+
 static struct store_reply *begin_cb(void *ctx, unsigned i)
 {
     struct applying *a = ctx;
     struct store_reply *sink = begin_request(a, i);
 
-    return a->tags != NULL ? in_doubt_record_begins(a->tags, i, sink) : sink;
+    return a->tags != NULL ? begin_tagged(a, i, sink) : sink;
 }
 
 static void executes_cb(void *ctx, const struct store_command *command)
@@ -173,7 +193,7 @@ static void end_cb(void *ctx, unsigned i)
     struct exec_request *request = a->request;
 
     if (a->tags != NULL) {
-        in_doubt_record_ends(a->tags, i, a->has_mismatch);
+        end_tagged(a, i);
     }
     if (request == NULL) {
         return;

@@ -556,6 +556,15 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
 }
 
+/* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers. */
+static bool has_room_cb(void *ctx, uint64_t bytes)
+{
+    struct node_memory *m = ctx;
+    const uint64_t spare = m->budget.bytes / 16;
+
+    return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, calm_bytes(m) + spare / 2));
+}
+
 /* Leaders may have taken an entry while this node could swap, or before it joined. A lack of disk space passes, so the
  * node waits unless all copies fit. Otherwise the wait may last, so it does that only if the entry would surely end it.
  */
@@ -601,7 +610,7 @@ static void check_swap(struct node_memory *m, uint64_t now_ms)
 
 void node_memory_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, m});
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_room_cb, m});
     m->windows.holds_entries = holds_entries_cb;
     m->windows.ctx = m;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);

@@ -187,6 +187,11 @@ void *swap_map(size_t bytes)
     return address;
 }
 
+bool swap_heap_has_room(size_t bytes)
+{
+    return own.config.has_room == NULL || own.config.has_room(own.config.ctx, bytes);
+}
+
 static size_t find(const void *address, bool removes)
 {
     size_t bytes = 0;

@@ -41,6 +41,7 @@ struct scatter_gather {
     /* A flush drops indexes, too. If a group has some, it must reach their catalog, even in a shard without slots. */
     enum { CATALOG_UNUSED, CATALOG_NEEDED, CATALOG_ASKED } catalog;
     uint64_t until_ms;
+    size_t own_bytes; /* wait.bytes without the replies that were collected */
     /* These fields describe the current pass over the groups. */
     struct reduction reduction;
     unsigned n_rounds; /* groups that have answered; 0 if the next round begins a pass */
@@ -319,6 +320,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     if (is_error || error != NULL) {
         take_error(g, outcome, is_error ? (struct iovec){(char *)resp.iov_base + 1, resp.iov_len - 3} : arg_of(error));
     }
+    g->wait.bytes = g->own_bytes + g->reduction.bytes.capacity;
     if (operation->n_pending == 0) {
         end_round(g);
     }
@@ -480,6 +482,7 @@ void scatter_gather_start(struct session *s, const struct client_request *r, str
         resp_write_error(out, error, strlen(error));
         return;
     }
+    g->own_bytes = g->wait.bytes;
     g->command = r->entry->row;
     g->reducer = reducer;
     g->trace = sampler_take(&s->owner->observer.sampler);

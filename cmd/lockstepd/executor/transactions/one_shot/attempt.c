@@ -517,7 +517,8 @@ static void take_reply(struct executor *ex, struct attempt *a, unsigned shard, c
     }
     part->state = head->kind == TXN_VOTE ? PART_VOTED : PART_FAILED;
     if (!store_transcript_add_reply(&a->transcript, shard, body)) {
-        lose_shard(ex, a, shard);
+        lanes_decline_for_a_while(ex); /* the first shard's coordinator finds the request whose reply does not fit */
+        give_up(a, ATTEMPT_REROUTES);
     }
     if (exec_now_us(ex) - part->asked_us < txn_timeout_us(ex) / LANE_FAST_PART / 2) {
         ex->transactions->lanes.is_slow[shard] = false;

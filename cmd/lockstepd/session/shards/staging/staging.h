@@ -19,6 +19,7 @@ struct staging {
     unsigned n_requests;
     size_t request_bytes;
     struct resp_buffer replies; /* the replies that await their validation */
+    size_t part_bytes;          /* those of a split read that await the other shards' */
     /* private */
     struct session *session;
     struct list requests; /* struct staged, oldest first */

@@ -316,6 +316,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     } else if (v->stage < STAGE_FAILED && !take_reply(st, reply)) {
         v->stage = STAGE_FAILED;
     }
+    st->part_bytes = v->parts.len;
     if (operation->n_pending == 0) {
         end_round(st);
     }
@@ -419,6 +420,7 @@ void validated_free(struct staging *st)
     }
     reply_record_fini(&v->parts);
     resp_buffer_fini(&st->replies);
+    st->part_bytes = 0;
     free(v);
     st->validated = NULL;
 }
