@@ -8,6 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* Closing connections that hold more than this are released before the loop iteration ends. */
+#define DEPARTING_BYTES_MAX ((size_t)1024 * 1024)
+
 /* --- Accept ----------------------------------------------------------------------------------------------------- */
 
 /* Initialise `handle` as a TCP or pipe handle, to match the port. It is large enough for either. */
@@ -31,18 +34,44 @@ static void conn_refuse(struct server *server, const struct server_port *port, i
     (void)close(fd);
 }
 
-static void conn_closed_cb(uv_handle_t *handle)
+/* Ends the session and frees the buffers. The connection itself stays until its transport has left. */
+static void conn_depart(struct conn *conn)
 {
-    struct conn *conn = handle->data;
     struct server *server = conn->server;
-    assert(conn->state == CONN_CLOSING);
-    if (handle == (uv_handle_t *)&conn->farewell && conn->session != NULL) {
+    list_remove(&conn->ready);
+    server->departing_bytes = list_empty(&server->departing) ? 0 : server->departing_bytes;
+    if (conn->session != NULL) {
         if (conn->codec_state != NULL) {
             conn->codec->close(conn->codec_state);
             conn->codec_state = NULL;
         }
         server->config.closed(conn->session, conn, conn->why);
-        conn->session = NULL; /* the connection outlives its session until the transport has left */
+        conn->session = NULL;
+    }
+    resp_reader_free(conn->reader);
+    conn->reader = NULL;
+    resp_buffer_fini(&conn->unencoded);
+    outgoing_fini(&conn->output);
+    if (transport_has_stopped(&conn->transport)) {
+        outgoing_fini(&conn->transport.lent);
+    }
+}
+
+void server_release_departing(struct server *server)
+{
+    while (server->departing_bytes > DEPARTING_BYTES_MAX) {
+        server->released_iteration = server->iteration.number;
+        conn_depart(LIST_OWNER(server->departing.next, struct conn, ready));
+    }
+}
+
+static void conn_closed_cb(uv_handle_t *handle)
+{
+    struct conn *conn = handle->data;
+    struct server *server = conn->server;
+    assert(conn->state == CONN_CLOSING);
+    if (handle == (uv_handle_t *)&conn->farewell) {
+        conn_depart(conn);
     }
     if (++conn->closed_handles < 2) {
         return;
@@ -50,7 +79,6 @@ static void conn_closed_cb(uv_handle_t *handle)
     list_remove(&conn->all);
     transport_fini(&conn->transport);
     conn_output_fini(conn);
-    resp_reader_free(conn->reader);
     free(conn);
     server_handle_closed(server);
 }
@@ -181,7 +209,8 @@ void conn_close(struct conn *conn, const char *why)
     } else {
         conn_reserve_leave(conn);
     }
-    list_remove(&conn->ready);
+    list_move(&conn->server->departing, &conn->ready);
+    conn->server->departing_bytes += conn->counted;
     list_remove(&conn->dirty);
     list_remove(&conn->yielding);
     conn_handshake_end(conn);

@@ -42,9 +42,12 @@ struct server {
     struct list yielding; /* regular connections after conn_yield, the oldest first */
     struct list ready;    /* connections with requests for the next iteration */
     struct list lingering;
-    struct list intake;      /* connections with large input, the oldest first */
-    uint64_t promised;       /* bytes granted to those connections that have not arrived yet */
-    struct list handshaking; /* connections in the TLS handshake */
+    struct list departing;       /* closing connections that have their sessions and buffers, linked by `ready` */
+    size_t departing_bytes;      /* what those had when they began to close, since the list was last empty */
+    uint64_t released_iteration; /* the last one in which server_release_departing had work */
+    struct list intake;          /* connections with large input, the oldest first */
+    uint64_t promised;           /* bytes granted to those connections that have not arrived yet */
+    struct list handshaking;     /* connections in the TLS handshake */
     unsigned n_handshake;
     uv_timer_t sweep;  /* checks lingering, handshaking and large-input connections, and fetches late reports */
     struct list dirty; /* connections with output to write at the end of this iteration */
@@ -124,6 +127,9 @@ void conn_accept(struct server *server, struct server_port *port, int fd);
 void conn_begin(struct conn *conn);
 /* Close the socket of a closing connection, once its transport has left its loop. */
 void conn_close_socket(struct conn *conn);
+/* Ends the sessions of closing connections and frees their buffers, if these are large. Otherwise all the connections
+ * that one loop iteration evicts would keep them until it ends. Call it only between the owner's callbacks. */
+void server_release_departing(struct server *server);
 /* Call when a libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
 

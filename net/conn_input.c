@@ -284,6 +284,9 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
     }
     conn_process(conn);
     conn_count_early(conn);
+    if (conn->server->departing_bytes != 0) {
+        server_release_departing(conn->server);
+    }
 }
 
 static void input_ended(struct conn *conn)

@@ -55,7 +55,8 @@ void conn_count(struct conn *conn)
 
 void conn_count_early(struct conn *conn)
 {
-    if (list_empty(&conn->dirty) || conn->output.bytes.capacity + conn->unencoded.capacity > MUCH_BYTES) {
+    if (list_empty(&conn->dirty) ||
+        conn->output.bytes.capacity + conn->unencoded.capacity + conn->transport.lent.bytes.capacity > MUCH_BYTES) {
         conn_count(conn);
     }
 }

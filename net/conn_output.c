@@ -240,12 +240,14 @@ void conn_uncork(struct conn *conn)
     }
 }
 
+/* While clients are being evicted, output stays with its connection: what a thread was lent can't be freed at once. */
 static void flush_early(struct conn *conn)
 {
     if (conn->codec != NULL && conn->unencoded.len > 0) {
         encode(conn);
     }
-    if (conn->held || output_limit_check(conn) || outgoing_len(&conn->output) == 0 || !reclaim(conn)) {
+    if (conn->held || output_limit_check(conn) || outgoing_len(&conn->output) == 0 || !reclaim(conn) ||
+        conn->server->released_iteration == conn->server->iteration.number) {
         return;
     }
     lend(conn);

@@ -41,6 +41,7 @@ static void server_work(struct iteration *iteration)
         list_remove(&conn->ready);
         conn_process(conn);
         conn_count_early(conn);
+        server_release_departing(server);
     }
 }
 
@@ -95,6 +96,7 @@ struct server *server_new(const struct server_config *config)
     list_init(&server->ready);
     list_init(&server->dirty);
     list_init(&server->lingering);
+    list_init(&server->departing);
     list_init(&server->handshaking);
     list_init(&server->intake);
     uv_timer_init(config->loop, &server->sweep);

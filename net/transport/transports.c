@@ -244,6 +244,11 @@ void transport_close(struct transport *transport)
     order(transport, ORDER_LEAVE);
 }
 
+bool transport_has_stopped(const struct transport *transport)
+{
+    return transport->is_leaving && !transport->is_moving && !is_threaded(transport);
+}
+
 /* --- Life ------------------------------------------------------------------------------------------------------- */
 
 static void threads_free(struct transports *transports)

@@ -148,6 +148,8 @@ void transport_await_sent(struct transport *transport);
 /* Tell the client that nothing more will follow. All output must have been sent. */
 void transport_end(struct transport *transport);
 void transport_close(struct transport *transport);
+/* After transport_close: true if the transport is done with `lent` even before TRANSPORT_LEFT. */
+bool transport_has_stopped(const struct transport *transport);
 
 static inline size_t transport_unsent(const struct transport *transport)
 {
