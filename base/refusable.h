@@ -24,6 +24,14 @@ static inline void *refusable_malloc(size_t bytes)
     return refusable_realloc(NULL, 0, bytes);
 }
 
+/* For a holder of many small blocks: false if it may not grow from `held` bytes by `more`. */
+static inline bool refusable_admits(size_t held, size_t more)
+{
+    const bool asks = (held + more) / REFUSABLE_BYTES_MIN > held / REFUSABLE_BYTES_MIN && heap_has_room != NULL;
+
+    return !asks || heap_has_room(more + REFUSABLE_BYTES_MIN);
+}
+
 /* Returns the next capacity of a buffer, which is not 0. It doubles up to 1 MiB. Then it grows by an eighth, since
  * memory limits count all of it. */
 static inline size_t refusable_capacity(size_t capacity, size_t needed)

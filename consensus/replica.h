@@ -199,8 +199,10 @@ enum replica_founding {
 struct replica_windows {
     /* public */
     uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
-    /* False if a follower has no place for the copies of so many bytes of entries. Optional. */
-    bool (*holds_entries)(void *ctx, uint64_t bytes);
+    /* False if a follower has no memory to store so many bytes of entries, or to apply this unchecked one
+     * (entries/declined.h). Optional. */
+    bool (*can_store)(void *ctx, uint64_t bytes, bool is_committed);
+    bool (*can_apply)(void *ctx, const void *data, size_t len);
     void *ctx;
     /* private */
     struct replica *first;

@@ -22,6 +22,8 @@ struct store_part store_part_new(struct iovec whole, size_t offset, size_t bytes
 
 /* True if this checked entry is a part. */
 bool store_entry_is_part(const void *data);
+/* Returns the most that store_join allocates for this unchecked entry: 0 unless it is a part. */
+size_t store_join_bytes(const void *data, size_t len);
 /* Applies a checked part. For the last part, returns the whole entry, checked but not applied, which the caller must
  * free(). Otherwise `iov_base` is NULL. store_apply does this itself; this is for owners that inspect the entry. */
 struct iovec store_join(struct store *store, const void *data, size_t len);

@@ -204,7 +204,7 @@ bool replica_apply_is_paused(const struct replica *r)
 __attribute__((noinline)) static bool next_waits(const struct replica *r)
 {
     return r->apply.busy || r->apply.reading || replica_awaits_snapshot(r) || replica_apply_is_paused(r) ||
-           r->apply.index + 1 >= drops_after(&r->log.drops, r->log.commit).first ||
+           replica_declined_waits(r) || r->apply.index + 1 >= drops_after(&r->log.drops, r->log.commit).first ||
            (r->apply.index + 1 == r->stall.mark->stalled && wal_term_of(r->log.wal, r->log.commit) != r->core.term);
 }
 
@@ -219,7 +219,7 @@ static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);
     const bool waits = (r->apply.busy && r->apply.data != NULL) || r->apply.reading || replica_apply_is_due(r) ||
-                       replica_apply_is_paused(r);
+                       replica_apply_is_paused(r) || replica_declined_waits(r);
     const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
 
     log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);
@@ -244,7 +244,7 @@ static bool next_is_ready(struct replica *r)
     mark->now.records = 0;
     mark->now.kept = kept;
     mark->now.user = 0;
-    if (!stalls && (r->config.fsm->is_ready == NULL || kept != ALL_RECORDS)) {
+    if (!stalls && kept != ALL_RECORDS) {
         return true; /* nothing is fetched for dropped requests: that alone might exhaust the memory */
     }
     const struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
@@ -257,7 +257,8 @@ static bool next_is_ready(struct replica *r)
     if (stalls) {
         replica_stall_begin(r, data, len);
     }
-    return !stalls && r->config.fsm->is_ready(r->config.fsm->ctx, data, len);
+    const struct replica_fsm *fsm = r->config.fsm;
+    return !stalls && replica_may_apply(r, data, len) && (fsm->is_ready == NULL || fsm->is_ready(fsm->ctx, data, len));
 }
 
 static uint64_t next_read_bytes(const struct replica *r)

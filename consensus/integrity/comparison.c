@@ -1,5 +1,6 @@
 #include "consensus/integrity/comparison.h"
 
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* Records a peer's digest. It replaces an earlier one of the same index, which may differ after a restart or a
@@ -164,7 +165,10 @@ bool replica_comparison_may_send_snapshot(struct replica *r, struct replica_peer
                       (unsigned long long)peer->id, (unsigned long long)majority->index,
                       (unsigned long long)majority->digest, (unsigned long long)own);
     }
-    return (replica_is_leader(r) || replica_is_stuck(r)) && r->comparison.dispute_index == 0 && own == majority->digest;
+    /* A new leader's first commit may depend on a peer that has declined an entry, and is in no quarantine. */
+    const bool leads = replica_is_leader(r) || replica_is_stuck(r) ||
+                       (majority->index == 0 && replica_leads(r) && !replica_is_stalled(r));
+    return leads && r->comparison.dispute_index == 0 && own == majority->digest;
 }
 
 void replica_comparison_snapshot_sent(struct replica_peer *peer, uint64_t index)

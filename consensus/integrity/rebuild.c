@@ -22,11 +22,12 @@
  * Then it stays in quarantine.
  *
  * A node that has dropped its dataset for a snapshot, and then can't load that, gets another one in the same way. So
- * does a stalled node (stall.h). */
+ * do a stalled node (stall.h), and one that declines an entry (entries/declined.h). */
 #include "consensus/integrity/rebuild.h"
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -74,24 +75,30 @@ void replica_rebuild_info(const struct replica *r, struct replica_info *info)
     info->rebuilds = r->rebuild.rebuilds;
 }
 
+static bool needs_snapshot(const struct replica *r)
+{
+    return replica_awaits_snapshot(r) || replica_declined_index(r) != 0;
+}
+
 /* A snapshot that replaces the dataset must have at least the index that this returns. One with the same index as an
  * existing file would have the same name. */
 static uint64_t least_index(const struct replica *r)
 {
     const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);
+    const uint64_t least =
+        newest != NULL && newest->index >= r->apply.index ? newest->index + 1 : r->apply.index + replica_is_stalled(r);
 
-    return newest != NULL && newest->index >= r->apply.index ? newest->index + 1
-                                                             : r->apply.index + replica_is_stalled(r);
+    return max_u64(least, replica_declined_index(r));
 }
 
 bool replica_rebuild_wants(const struct replica *r, uint64_t index)
 {
-    return replica_awaits_snapshot(r) && index >= least_index(r);
+    return needs_snapshot(r) && index >= least_index(r);
 }
 
 bool replica_rebuild_is_due(const struct replica *r, uint64_t index)
 {
-    return replica_awaits_snapshot(r) && index >= r->apply.index;
+    return needs_snapshot(r) && index >= r->apply.index;
 }
 
 static void ask(struct replica *r)
@@ -121,7 +128,7 @@ void replica_rebuild_advance(struct replica *r)
         b->stopped = true; /* wrong data needs no more entries; a snapshot of a later entry replaces it */
         replica_apply_stop(r);
     }
-    if (!replica_awaits_snapshot(r) || !replica_fetch_is_idle(r)) {
+    if (!needs_snapshot(r) || !replica_fetch_is_idle(r)) {
         return;
     }
     const uint64_t now = replica_now_us(r);

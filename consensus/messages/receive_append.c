@@ -184,9 +184,10 @@ static bool check_entry(struct replica *r, const struct replica_peer *peer, cons
 }
 
 /* Returns how many of these entries may be appended here. That is 0 if the disk is full, or memory is short.
- * The message is a heartbeat then, and this node stays a follower that reads and votes. */
-static unsigned acceptable(struct replica *r, const struct replica_peer *peer, const struct message_entry *entries,
-                           unsigned n)
+ * The message is a heartbeat then, and this node stays a follower that reads and votes. `append` is NULL for entries
+ * that this node has fetched. */
+static unsigned acceptable(struct replica *r, const struct replica_peer *peer, const struct message_append *append,
+                           const struct message_entry *entries, unsigned n)
 {
     uint64_t bytes = ENV_BLOCK;
     unsigned good = 0;
@@ -197,8 +198,10 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     if (good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r))) {
         return 0;
     }
-    const struct replica_windows *w = peer->id != r->config.id ? r->config.windows : NULL;
-    return w == NULL || w->holds_entries == NULL || w->holds_entries(w->ctx, bytes) ? good : 0;
+    return good == 0 || append == NULL ||
+                   replica_may_store(r, append->prev_index + 1, bytes, append->commit > append->prev_index)
+               ? good
+               : 0;
 }
 
 /* True if appending these entries would discard a committed one. */
@@ -231,7 +234,7 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
         return;
     }
     entries += skip_compacted(r, m);
-    const unsigned n = acceptable(r, peer, entries, m->append.n_entries);
+    const unsigned n = acceptable(r, peer, &m->append, entries, m->append.n_entries);
     if (r->dead) {
         return;
     }
@@ -265,9 +268,10 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
     const struct replica_peer self = {.id = r->config.id};
     /* Replacing entries needs a higher term: the present leader may count on them, and would never resend them. */
     const uint64_t least = r->core.term + (prev.index < wal_last(r->log.wal));
-    const struct message m = {
-        .term = entries[0].term > least ? entries[0].term : least,
-        .append = {.prev_index = prev.index, .prev_term = prev.term, .n_entries = acceptable(r, &self, entries, n)}};
+    const struct message m = {.term = entries[0].term > least ? entries[0].term : least,
+                              .append = {.prev_index = prev.index,
+                                         .prev_term = prev.term,
+                                         .n_entries = acceptable(r, &self, NULL, entries, n)}};
 
     if (r->dead || m.append.n_entries == 0 || contradicts(r, &m.append, entries)) {
         return false;

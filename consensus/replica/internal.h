@@ -46,6 +46,7 @@
 #include "consensus/messages/send.h"
 #include "consensus/election/transfer.h"
 #include "consensus/election/votes.h"
+#include "consensus/entries/declined.h"
 #include "consensus/entries/space.h"
 #include "consensus/entries/window.h"
 #include "consensus/snapshot/compaction.h"
@@ -91,6 +92,7 @@ struct replica {
     struct replica_send send;
     struct replica_replicate replicate;
     struct replica_window window;
+    struct replica_declined declined;
     struct replica_heartbeat_ack heartbeat_ack;
     struct replica_space space;
 

@@ -49,8 +49,9 @@ static void answer(struct store_scripts *s, struct exchange_ticket *ticket, stru
 {
     struct exchange *x = &s->cross.exchange;
     ticket->reply = reply;
+    const bool fits = reply.iov_len >= REFUSABLE_BYTES_MIN || refusable_admits(x->reply_bytes, reply.iov_len);
     x->reply_bytes += reply.iov_len;
-    if (s->ended == NULL && (reply.iov_base == NULL || x->reply_bytes > REPLY_BYTES_MAX)) {
+    if (s->ended == NULL && (reply.iov_base == NULL || !fits || x->reply_bytes > REPLY_BYTES_MAX)) {
         speculation_fail(s, STORE_FAILURE_LATER);
     }
 }
@@ -183,7 +184,7 @@ static bool take_replies(struct store_scripts *s, unsigned shard, struct exchang
         const uint8_t *from = report->replies.at;
         reply_skip(&report->replies);
         const size_t len = (size_t)(report->replies.at - from);
-        void *copy = refusable_malloc(len);
+        void *copy = s->ended == NULL ? refusable_malloc(len) : NULL;
         answer(s, &x->tickets[i], (struct iovec){copy != NULL ? memcpy(copy, from, len) : NULL, len});
     }
     return report->n == 0;

@@ -51,6 +51,19 @@ bool part_is_valid(const uint8_t *entry, size_t len)
 
 /* --- Joining ------------------------------------------------------------------------------------------------------ */
 
+static size_t buffer_bytes(size_t joined)
+{
+    return min_u64(joined + joined / 2, JOINED_BYTES_MAX);
+}
+
+size_t store_join_bytes(const void *data, size_t len)
+{
+    if (len <= PART_HEAD_BYTES || !store_entry_is_part(data) || !part_is_valid(data, len)) {
+        return 0;
+    }
+    return buffer_bytes(entry_load32((const uint8_t *)data + ENTRY_HEADER_BYTES) + (len - PART_HEAD_BYTES));
+}
+
 void parts_fini(struct parts *parts)
 {
     free(parts->data);
@@ -61,7 +74,7 @@ static void append(struct parts *parts, const uint8_t *bytes, size_t len)
 {
     assert(len > 0);
     if (parts->data == NULL || parts->len + len > parts->capacity) {
-        parts->capacity = min_u64(2 * (parts->len + len), JOINED_BYTES_MAX);
+        parts->capacity = buffer_bytes(parts->len + len);
         void *data = swappable_realloc(parts->data, parts->len, parts->capacity);
         parts->data = data != NULL ? data : must_realloc(parts->data, parts->capacity);
     }

@@ -27,10 +27,10 @@ def is_removed(cgroup: Path) -> bool:
 
 
 @contextlib.contextmanager
-def memory_cgroups(mib: list[int]) -> Iterator[str]:
+def memory_cgroups(mib: list[int], shard: str = "first") -> Iterator[str]:
     """Gives a wrapper for `limited` that puts each node under its limit, by the order of their ids."""
     parent, limit = own_cgroup()
-    cgroups = [parent / f"lockstep-test-{os.getpid()}-{i + 1}" for i in range(len(mib))]
+    cgroups = [parent / f"lockstep-test-{os.getpid()}-{shard}-{i + 1}" for i in range(len(mib))]
     try:
         try:
             for cgroup, size in zip(cgroups, mib, strict=True):

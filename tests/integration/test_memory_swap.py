@@ -4,6 +4,7 @@ the system ends a node that passes its own."""
 import collections
 import concurrent.futures
 import contextlib
+import json
 import os
 import socket
 import subprocess
@@ -14,7 +15,7 @@ from pathlib import Path
 import privileges
 from cgroups import memory_cgroups
 from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
-from harness import Skip, expect, expect_equal, test
+from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, VALUE_BYTES, Command, account, limited, need_real_sizes
 from test_memory_bursts import burst
@@ -23,6 +24,7 @@ from test_memory_traffic import (FLAGS, GROUPS, SET_OFTEN, await_catching_up, ex
 from test_spares import wait_log
 
 LARGEST = b"v" * VALUE_BYTES
+SET_GIVEN = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1], ARGV[2]) end"
 
 
 def need_swap() -> None:
@@ -59,6 +61,11 @@ def at_each_leader(nodes: list[Node], groups: str, n: int, command: Callable[[st
         return sum(pool.map(lambda node, group: burst(node, group, n, command), nodes, groups), collections.Counter())
 
 
+def warnings(node: Node) -> dict[str, str]:
+    """Returns their titles by their codes."""
+    return {warning["code"]: warning["title"] for warning in json.loads(node.call("LOCKSTEP", "WARNINGS"))}
+
+
 def expect_swapped(node: Node) -> None:
     expect(account(node, "swaps") > 0, "%r has swapped nothing", node)
     wait_for(lambda: account(node, "swapped") == 0, timeout=60, what=f"{node} to free its files")
@@ -81,7 +88,11 @@ def several_leaders_take_the_largest_writes_at_once() -> None:
 def several_leaders_take_the_largest_writes_under_a_ulimit() -> None:
     need_real_sizes()
     cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {320 * 1024}; exec")
-    with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes:
+    with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes, contextlib.ExitStack() as stack:
+        for node in nodes:  # beside these clients an entry is swapped even if it meets no other
+            node.call("CONFIG", "SET", "maxmemory-clients", "100mb")
+            while account(node, "limit") - account(node, "used") > 4 * VALUE_BYTES:
+                stack.enter_context(node.client()).pipeline([("MULTI",), ("SET", "queued", LARGEST[:4 * MIB])])
         set_largest_at_each_leader(nodes, 1)  # the holes that it leaves may lower a group's share below the value
 
 
@@ -134,27 +145,63 @@ def a_follower_that_returns_to_a_nearly_full_disk_waits_for_space() -> None:
         expect_equal(burst(leader, "z", 2, lambda _: ("SET", "large", os.urandom(VALUE_BYTES))), {"OK": 2}, "the replies")
         fill_disk(mount, 56)
         small.start().wait_up()
-        wait_log(small, "this node lags until it can swap them")
+        wait_log(small, "does not fit into memory, and this node can't swap it")
+        wait_for(lambda: "entry-memory" in warnings(leader), what="the warning")
         os.remove(mount + "/other")
         await_catching_up(small, leader)
 
 
 @test
-def a_follower_that_can_no_longer_swap_waits_at_an_earlier_entry() -> None:
+def a_follower_that_returns_to_a_nearly_full_disk_does_not_join_long_effects() -> None:
+    with follower_on_own_disk(96, "z") as (leader, small, mount):
+        await_catching_up(small, leader)
+        small.kill()
+        leader.call("EVAL", SET_GIVEN, 1, "large", 450, os.urandom(100000))
+        fill_disk(mount, 100)
+        small.start().wait_up()
+        wait_log(small, "does not fit into memory, and this node can't swap it")
+        os.remove(mount + "/other")
+        await_catching_up(small, leader)
+
+
+def expect_snapshot_instead_of(write: Command) -> None:
+    """The follower misses the write, and returns under a limit that rules swapping out."""
     need_real_sizes()
     small_node = 'case " $* " in *"/node-3 "*) ulimit -d 92000; ulimit -v {};; esac; exec'
     cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), small_node.format(64 << 20))
     with filled(cluster, 90, "z") as (leader, _, small):
         await_catching_up(small, leader)
         small.kill()
-        expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", os.urandom(VALUE_BYTES))), {"OK": 1}, "the reply")
+        leader.call(*write)
         limited(cluster, small_node.format(122000))
         small.start().wait_up()
-        wait_log(small, "this node lags until it can swap them (ulimit -v")
-        small.stop()
-        limited(cluster, small_node.format(64 << 20))
-        small.start().wait_up()
+        wait_log(small, "this node can't swap it (ulimit -v")
         await_catching_up(small, leader)
+        wait_log(small, "loading the snapshot")
+        expect_same_content(cluster)
+
+
+@test
+def a_follower_that_can_no_longer_swap_gets_a_snapshot_instead_of_a_large_entry() -> None:
+    expect_snapshot_instead_of(("SET", "large", os.urandom(VALUE_BYTES)))
+
+
+@test
+def a_follower_that_can_no_longer_swap_gets_a_snapshot_instead_of_long_effects() -> None:
+    expect_snapshot_instead_of(("EVAL", SET_GIVEN, 1, "large", 400, os.urandom(100000)))
+
+
+@test
+def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() -> None:
+    need_real_sizes()
+    with memory_cgroups([128] * 3) as wrapper, contextlib.ExitStack() as stack:
+        cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -v {506 * 1024}; {wrapper}")
+        leader, *followers = stack.enter_context(filled(cluster, 128, "z"))
+        for follower in followers * 25:
+            stack.enter_context(follower.client()).pipeline([("MULTI",), *[("SET", "queued", LARGEST[:100000])] * 10])
+        expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST[:12 * MIB])), {"OK": 1}, "the reply")
+        expect(any(node.info("stats")["evicted_clients"] != "0" for node in followers), "no follower had to make room")
+        expect_same_content(cluster)
 
 
 @test
@@ -164,6 +211,7 @@ def a_higher_limit_of_the_address_space_rules_swapping_out() -> None:
     with filled(limited(Cluster(3, regions=["eu"], flags=FLAGS), wrapper), 90, "z") as (leader, _, small):
         wait_log(small, "can't swap large entries (ulimit -v")
         expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST)), {"TRYAGAIN": 1}, "the reply")
+        wait_for(lambda: "for buffers" in warnings(leader).get("memory", ""), what="the warning")
         await_catching_up(small, leader)
 
 

@@ -245,6 +245,22 @@ static void watch(struct sim_node *node, const struct replica_config *config)
     executor_set_time_slice_us(group->executor, 0);
 }
 
+static bool can_store_cb(void *ctx, uint64_t bytes, bool is_committed)
+{
+    const struct sim_node *node = ctx;
+
+    (void)is_committed;
+    return node->declines_to_store == 0 || bytes < node->declines_to_store;
+}
+
+static bool can_apply_cb(void *ctx, const void *data, size_t len)
+{
+    const struct sim_node *node = ctx;
+
+    (void)data;
+    return node->declines_to_apply == 0 || len < node->declines_to_apply;
+}
+
 enum replica_status tap_replica_open(struct env *env, const struct replica_config *config, struct replica **replica,
                                      const char **error)
 {
@@ -260,6 +276,10 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
     node->durable_mark = node->mark;
     node->has_lost_mark = false;
     own.mark = &node->mark;
+    if (node->declines_to_store != 0 || node->declines_to_apply != 0) {
+        node->windows = (struct replica_windows){.can_store = can_store_cb, .can_apply = can_apply_cb, .ctx = node};
+        own.windows = &node->windows;
+    }
     own.changed = changed_cb;
     own.is_alone = node->net->config.n_nodes == 1; /* simulated links store no known nodes */
     own.inflight_bytes_max = node->config.replica.inflight_bytes_max;

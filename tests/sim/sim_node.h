@@ -95,6 +95,9 @@ struct sim_node {
     bool dies;            /* it has reached that entry, so the scenario must crash it */
     struct apply_mark mark, durable_mark;
     bool has_lost_mark; /* in a power cut: the next start finds `durable_mark` */
+    /* Entries of so many bytes are declined (consensus/entries/declined.h); 0: none. Set one before a start. */
+    uint64_t declines_to_store, declines_to_apply;
+    struct replica_windows windows;
     /* set by the cluster and the process */
     struct sim_witness *witness;
     struct process_group *group;

@@ -335,6 +335,12 @@ const struct memory_budget *node_budget(const struct node *node)
     return &none;
 }
 
+bool node_declines_entries(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
 const struct tiering *node_tiering(const struct node *node)
 {
     static const struct tiering off;

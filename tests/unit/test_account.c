@@ -37,6 +37,24 @@ static void setup(void)
     account_tick(&account, 1000 * MIB, live);
 }
 
+START_TEST(medium_requests_that_wait_count_as_one_holder)
+{
+    account.medium_bytes = account.waiting_bytes = 99 * MIB;
+    ck_assert(account_reserve_request(&account, ACCOUNT_LARGE_BYTES - 1, true));
+    account.medium_bytes = account.waiting_bytes = 100 * MIB;
+    ck_assert(!account_reserve_request(&account, 5000, true));
+    ck_assert(account_reserve_request(&account, MIB, true));
+}
+END_TEST
+
+START_TEST(only_a_follower_keeps_room_for_an_entry)
+{
+    account.forwarded_max = account.waiting_bytes = 7 * MIB;
+    ck_assert(!account_reserve_request(&account, 5000, true));
+    ck_assert(account_reserve_request(&account, 5000, false));
+}
+END_TEST
+
 START_TEST(a_holder_leaves_as_much_free_as_it_holds)
 {
     ck_assert(!account_reserve(&account, 0, 51 * MIB));
@@ -178,6 +196,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_holder_leaves_as_much_free_as_it_holds);
+    tcase_add_test(tcase, medium_requests_that_wait_count_as_one_holder);
+    tcase_add_test(tcase, only_a_follower_keeps_room_for_an_entry);
     tcase_add_test(tcase, groups_take_turns_with_writes_that_need_the_margin);
     tcase_add_test(tcase, no_smaller_write_passes_one_that_waits);
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);

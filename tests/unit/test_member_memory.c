@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/address_space.h"
+#include "store/parts.h"
 #include "store/search.h"
 #include "store/settings.h"
 #include "tests/unit/fake_group.h"
@@ -236,6 +237,11 @@ void replica_info(struct replica *replica, struct replica_info *info)
         info->servers[i].voter = ((struct group *)replica)->voter == i + 1;
     }
 }
+size_t store_join_bytes(const void *data, size_t len)
+{
+    (void)data, (void)len;
+    return 0;
+}
 /* Node 1 can hold 100 MB, node 2 200 MB, and so on. Only the first group has settings. */
 bool store_setting_find(const struct store *store, const char *name, struct store_setting *setting)
 {
@@ -277,19 +283,18 @@ START_TEST(the_smallest_voter_of_all_groups_counts)
 }
 END_TEST
 
-START_TEST(a_learner_that_cannot_swap_counts)
+START_TEST(only_a_voter_that_cannot_swap_bounds_writes)
 {
     struct node_memory memory = {.members.own = {.id = 3, .bytes = 300 * MB}};
 
     groups[0].voter = 3;
     memory.budget.n_groups = n_groups = 1;
-    node_memory_follow(&memory);
-    ck_assert(!memory.least.lacks_swap);
     node_without_swap = 2;
     node_memory_follow(&memory);
+    ck_assert(!memory.least.lacks_swap);
+    groups[0].voter = 2;
+    node_memory_follow(&memory);
     ck_assert(memory.least.lacks_swap);
-    ck_assert_uint_le(memory.least.learner_free, 2 * 200 * MB);
-    ck_assert_uint_eq(config.maxmemory_safe, 300 * MB);
     node_without_swap = 0;
 }
 END_TEST
@@ -584,7 +589,7 @@ int main(void)
 
     suite_add_tcase(suite, tests);
     tcase_add_test(tests, the_smallest_voter_of_all_groups_counts);
-    tcase_add_test(tests, a_learner_that_cannot_swap_counts);
+    tcase_add_test(tests, only_a_voter_that_cannot_swap_bounds_writes);
     tcase_add_test(tests, without_swap_a_write_fits_at_a_follower_of_the_same_size);
     tcase_add_test(tests, data_from_before_the_default_limit_raises_it);
     tcase_add_test(tests, a_scratch_disk_adds_room_only_for_values_that_every_voter_can_spill);

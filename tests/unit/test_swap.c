@@ -18,10 +18,16 @@ static enum swap_need need_cb(void *ctx, uint64_t bytes)
     return is_short ? SWAP_NEEDED : SWAP_NEEDLESS;
 }
 
+static bool has_room_cb(void *ctx, uint64_t bytes)
+{
+    (void)ctx;
+    return bytes <= 2 * LARGE;
+}
+
 static void setup(void)
 {
     is_short = true;
-    swap_start(&(struct swap_config){.dir = ".", .need = need_cb});
+    swap_start(&(struct swap_config){.dir = ".", .need = need_cb, .has_room = has_room_cb});
 }
 
 static void expect_on_heap(size_t bytes)
@@ -90,6 +96,20 @@ START_TEST(without_space_a_block_is_on_the_heap)
 }
 END_TEST
 
+START_TEST(a_refusable_block_grows_only_by_what_the_heap_has_room_for)
+{
+    ck_assert_ptr_null(refusable_malloc(3 * LARGE));
+    void *block = refusable_realloc(refusable_malloc(2 * LARGE), 2 * LARGE, 3 * LARGE);
+    ck_assert_ptr_nonnull(block);
+    is_short = false;
+    ck_assert_ptr_null(swappable_realloc(block, 1, 4 * LARGE));
+    is_short = true;
+    block = swappable_realloc(block, 1, 4 * LARGE);
+    ck_assert_uint_eq(swap_bytes_of(block), 4 * LARGE);
+    free(block);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("swap");
@@ -100,6 +120,7 @@ int main(void)
     tcase_add_test(tcase, a_block_keeps_its_bytes_between_heap_and_files);
     tcase_add_test(tcase, other_threads_free_blocks_and_get_none);
     tcase_add_test(tcase, without_space_a_block_is_on_the_heap);
+    tcase_add_test(tcase, a_refusable_block_grows_only_by_what_the_heap_has_room_for);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

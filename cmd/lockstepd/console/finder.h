@@ -238,6 +238,7 @@ bool finder_needs_all_nodes(const struct cluster_state *facts);
 bool finder_has_leaders(const struct cluster_state *facts);
 
 void finder_check_domains(struct finder *f, const struct state_group *group);
+void finder_check_entries(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_health(struct finder *f, const struct state_node *node);
 void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_memory(struct finder *f, const struct state_group *group);

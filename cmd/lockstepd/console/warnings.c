@@ -568,6 +568,7 @@ static void check_node(struct finder *f, unsigned i)
     check_snapshots(f, node, troubles);
     check_audit(f, node, troubles);
     finder_check_indexes(f, node, troubles);
+    finder_check_entries(f, node, troubles);
     check_merging(f, node, troubles);
     finder_check_unfinished(f, node, troubles);
 }

@@ -1,4 +1,5 @@
-/* Warnings of writes that are refused for memory, of data that nears a limit, and of indexes that don't fit. */
+/* Warnings of writes that are refused for memory, of data that nears a limit, and of indexes and entries that don't
+ * fit. */
 #include <inttypes.h>
 
 #include "cmd/lockstepd/console/finder.h"
@@ -123,6 +124,20 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
     finder_raise_maxmemory(f, w);
 }
 
+void finder_check_entries(struct finder *f, const struct state_node *node, uint64_t troubles)
+{
+    if ((troubles & TROUBLE_DECLINES) == 0) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_CRITICAL, "entry-memory", node->id);
+    title(w, "A log entry does not fit into the memory of node %s.", node->name.text);
+    explain(w, "The node can't swap the entry to its disk, and lags. It takes a snapshot instead once the entry is "
+               "committed. Writes that need this node for their majority wait.");
+    service_step(f, w, "Its log says why it can't swap.", node->host,
+                 "journalctl -t lockstepd | grep swap | tail -n 3");
+    step(w, "Remove that cause, or give the node more memory.", NULL, NULL);
+}
+
 void finder_check_memory(struct finder *f, const struct state_group *group)
 {
     f->explained |= group->ledgers.is_full ? REFUSED_MAXMEMORY : 0u;
@@ -164,6 +179,19 @@ static void warn_of_scripts(struct finder *f)
          "lockstep cli %s SCRIPT FLUSH", f->addresses);
 }
 
+static void warn_of_buffers(struct finder *f)
+{
+    struct warning *w = add(f, WARNING_NORMAL, "memory", 0);
+
+    title(w, "Requests were refused for lack of memory for buffers.");
+    explain(w,
+            "Clients got -TRYAGAIN in the last 10 seconds. The copies of a request or of its reply did not fit beside "
+            "the data. A small voter that can't swap bounds the size of all writes, and logs why it can't.");
+    step(w, "Send smaller requests, or fewer large ones at a time.", NULL, NULL);
+    step(w, "Or give the smallest nodes more memory, and don't let the data grow into all of it.", NULL,
+         "lockstep cli %s CONFIG SET maxmemory SIZE", f->addresses);
+}
+
 /* One oversized request is enough for these warnings, so they are not critical. The client's node counts a refusal,
  * and does not know which shard it came from. */
 void finder_check_refusals(struct finder *f)
@@ -173,7 +201,10 @@ void finder_check_refusals(struct finder *f)
     if ((refusals & REFUSED_SCRIPTS) != 0) {
         warn_of_scripts(f);
     }
-    for (unsigned left = refusals & ~(unsigned)REFUSED_SCRIPTS; left != 0; left &= left - 1) {
+    if (((refusals | f->explained) & (REFUSED_BUFFERS | REFUSED_MAXMEMORY)) == REFUSED_BUFFERS) {
+        warn_of_buffers(f); /* at most one warning has the code "memory" */
+    }
+    for (unsigned left = refusals & ~(unsigned)(REFUSED_SCRIPTS | REFUSED_BUFFERS); left != 0; left &= left - 1) {
         const unsigned bit = (unsigned)__builtin_ctz(left);
         struct warning *w = add(f, WARNING_NORMAL, bit < STORE_DATABASES ? "database-limit" : "memory", 0);
         explain(w,

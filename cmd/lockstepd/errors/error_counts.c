@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/errors/errors.h"
+
 /* Returns the bit for the limit that an error reports, or 0. It searches the text, since that is all that is known of a
  * forwarded error, and EXEC and scripts put their own words before it. */
 static unsigned refusal_of(const char *text, size_t len)
@@ -13,6 +15,9 @@ static unsigned refusal_of(const char *text, size_t len)
     const char *oom = memmem(text, len, "OOM ", 4);
     char why[64];
 
+    if (memmem(text, len, ERROR_NO_MEMORY, sizeof ERROR_NO_MEMORY - 1) != NULL) {
+        return REFUSED_BUFFERS;
+    }
     if (oom == NULL) {
         return len >= sizeof scripts - 1 && memcmp(text, scripts, sizeof scripts - 1) == 0 ? REFUSED_SCRIPTS : 0;
     }

@@ -10,7 +10,12 @@
 #define ERROR_CODE_BYTES_MAX 32u
 
 /* The limits for which a write can be refused. Bits 0 to 15 stand for the limits of the databases. */
-enum refusal_bit { REFUSED_MAXMEMORY = 1u << 16, REFUSED_IDMP = 1u << 17, REFUSED_SCRIPTS = 1u << 18 };
+enum refusal_bit {
+    REFUSED_MAXMEMORY = 1u << 16,
+    REFUSED_IDMP = 1u << 17,
+    REFUSED_SCRIPTS = 1u << 18,
+    REFUSED_BUFFERS = 1u << 19
+};
 
 struct error_counts {
     uint64_t total;

@@ -212,6 +212,19 @@ bool exec_keep_record(struct exec_request *request, const struct store_request *
 /* Checks the ACL rules again, as they may have changed during a wait. Returns false if it has refused the request. */
 bool exec_is_permitted(struct exec_request *request, const struct store_request *input);
 
+/* Counts the copy of a request. `n` is 1 when it is made, and -1 when it is freed. */
+static inline void exec_count_record(struct executor *ex, uint32_t len, int n)
+{
+    const uint64_t bytes = (uint64_t)((int64_t)len * n);
+    struct account *account = ex->config.account;
+
+    ex->queues.record_bytes += bytes;
+    if (account != NULL && len > BUDGET_SMALL_BYTES) {
+        account->waiting_bytes += bytes;
+        account->medium_bytes += len < ACCOUNT_LARGE_BYTES ? bytes : 0;
+    }
+}
+
 /* Free the request's copy of its command, if it has one. */
 static inline void exec_drop_record(struct exec_request *request)
 {
@@ -219,7 +232,7 @@ static inline void exec_drop_record(struct exec_request *request)
         return;
     }
     struct executor *ex = request->session->executor;
-    ex->queues.record_bytes -= request->record->len;
+    exec_count_record(ex, request->record->len, -1);
     if (request->record->len <= EXEC_SMALL_RECORD_BYTES) {
         block_pool_put(&ex->small_records, request->record);
     } else {

@@ -58,7 +58,7 @@ bool exec_new_record(struct exec_request *request, size_t len)
                           : store_record_copy(NULL, len);
     if (request->record != NULL) {
         request->record->len = (uint32_t)len;
-        request->session->executor->queues.record_bytes += len;
+        exec_count_record(request->session->executor, (uint32_t)len, 1);
         budget_charge(request, len);
     }
     return request->record != NULL;
@@ -71,14 +71,14 @@ static bool may_keep(const struct exec_request *request, size_t len)
 
     return request->state != EXEC_NEW || request->session == &ex->own ||
            (request->command != NULL && (request->command->flags & COMMAND_INTERNAL) != 0) ||
-           account_reserve(ex->config.account, 0, len);
+           account_reserve_request(ex->config.account, len, !ex->scheduler.leads);
 }
 
 bool exec_keep_record(struct exec_request *request, const struct store_request *in)
 {
     const size_t len = request->record == NULL ? store_request_bytes(in) : 0;
 
-    if (len > 0 && (len < ACCOUNT_LARGE_BYTES || may_keep(request, len)) && exec_new_record(request, len)) {
+    if (len > 0 && (len <= BUDGET_SMALL_BYTES || may_keep(request, len)) && exec_new_record(request, len)) {
         store_request_write(request->record->bytes, in, len);
     }
     return request->record != NULL;

@@ -775,6 +775,11 @@ const struct memory_budget *node_budget(const struct node *node)
     return &node->memory.budget;
 }
 
+bool node_declines_entries(const struct node *node)
+{
+    return node->memory.buffers.wanted_bytes != 0;
+}
+
 const struct tiering *node_tiering(const struct node *node)
 {
     return &node->memory.tiering;

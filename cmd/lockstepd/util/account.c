@@ -97,14 +97,26 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     return false;
 }
 
-uint64_t account_write_copies(const struct account *a)
-{
-    return max_u64(LEADER_COPIES, a->n_links + 1);
-}
-
 static bool exceeds(uint64_t bytes, uint64_t most)
 {
     return most != 0 && bytes > most;
+}
+
+bool account_reserve_request(struct account *a, uint64_t bytes, bool is_follower)
+{
+    if (a == NULL) {
+        return true;
+    }
+    if (is_follower && exceeds(a->waiting_bytes + bytes, a->forwarded_max)) {
+        a->refusals++;
+        return false;
+    }
+    return account_reserve(a, bytes < ACCOUNT_LARGE_BYTES ? a->medium_bytes : 0, bytes);
+}
+
+uint64_t account_write_copies(const struct account *a)
+{
+    return max_u64(LEADER_COPIES, a->n_links + 1);
 }
 
 bool account_has_plenty(const struct account *a, uint64_t bytes)

@@ -29,10 +29,13 @@ struct account {
     uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
-    /* The next three follow from the memory of all voters; 0: there is no bound. */
+    /* The next four follow from the memory of all voters; 0: there is no bound. */
     uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
     uint64_t write_max;                     /* the largest write */
     uint64_t effects_max;                   /* the largest effects of a script, which may fill several entries */
+    uint64_t forwarded_max;                 /* a follower's most waiting_bytes: any entry fits beside them */
+    uint64_t waiting_bytes;                 /* the copies of requests that wait, apart from small ones */
+    uint64_t medium_bytes;                  /* those of them that are below ACCOUNT_LARGE_BYTES */
     unsigned n_links;                       /* the nodes to which this one sends its writes */
     bool swaps;                             /* copies of entries go to files if they don't fit (base/swappable.h) */
     struct store_interpreters interpreters; /* those of all groups. The account sets their limit */
@@ -69,6 +72,9 @@ static inline size_t account_cache_bytes(const struct account *account)
 bool account_grants(struct account *account, uint64_t held, uint64_t more);
 /* Like account_grants, for work that fails if the answer is no. That counts as a refusal. */
 bool account_reserve(struct account *account, uint64_t held, uint64_t more);
+/* Like account_reserve, for the copy of a request that must wait. Those that are not large count as one holder, so that
+ * they can't add up. */
+bool account_reserve_request(struct account *account, uint64_t bytes, bool is_follower);
 /* The last resort, for work that may use the margin above the account's limit. True if `bytes` more keep the process
  * within `most` bytes, after taking back all that can be. 0 means no bound. Otherwise that counts as a refusal. */
 bool account_reserve_below(struct account *account, uint64_t bytes, uint64_t most);

@@ -1,4 +1,5 @@
-/* An entry that ends the nodes that apply it (consensus/integrity/stall.h). */
+/* An entry that ends the nodes that apply it (consensus/integrity/stall.h), or that they decline since it would
+ * (consensus/entries/declined.h). */
 #include "consensus/integrity/stall.h"
 
 #include "tests/sim/scenarios/steps.h"
@@ -198,6 +199,54 @@ static void stall_earlier(struct sim_cluster *cluster)
     step_expect_write(cluster, 10 * SECOND, "writes go on");
 }
 
+#define DECLINED_BYTES ((size_t)40 * KIB)
+
+static bool has_installed(struct sim_cluster *cluster, void *position)
+{
+    return step_info(cluster, *(unsigned *)position).snapshot_installs > 0;
+}
+
+/* Restarts a follower that will decline large entries, and writes one. Returns the follower's position. */
+static unsigned decline(struct sim_cluster *cluster, bool stores)
+{
+    static const char value[DECLINED_BYTES];
+    const unsigned small = step_follower(cluster);
+    struct sim_node *node = &cluster->nodes[small];
+
+    *(stores ? &node->declines_to_apply : &node->declines_to_store) = DECLINED_BYTES;
+    restart(node);
+    step_expect_write(cluster, 10 * SECOND, "writes go on");
+    step_set(cluster, "large", value, sizeof value);
+    return small;
+}
+
+static void decline_until_snapshot(struct sim_cluster *cluster, bool stores)
+{
+    unsigned small = decline(cluster, stores);
+
+    step_require(cluster, sim_cluster_run_until(cluster, has_installed, &small, 20 * SECOND), "it gets a snapshot");
+    sim_node_crash(&cluster->nodes[step_leader(cluster)]);
+    step_expect_write(cluster, 20 * SECOND, "it is part of a majority again");
+}
+
+static void declined_store(struct sim_cluster *cluster)
+{
+    decline_until_snapshot(cluster, false);
+}
+
+static void declined_apply(struct sim_cluster *cluster)
+{
+    decline_until_snapshot(cluster, true);
+}
+
+/* The follower has not applied the entry when the leader crashes. It may win the election, or ask the next leader. */
+static void declined_election(struct sim_cluster *cluster)
+{
+    (void)decline(cluster, true);
+    sim_node_crash(&cluster->nodes[step_leader(cluster)]);
+    step_expect_write(cluster, 20 * SECOND, "writes go on");
+}
+
 const struct sim_scenario sim_scenarios_stall[] = {
     {"stall-peer", "an entry ends two nodes of three, which get past it with a snapshot", 3, 0, stall_peer},
     {"stall-drop", "an entry ends all nodes and is dropped, while the leader crashes", 3, 0, stall_drop},
@@ -205,5 +254,8 @@ const struct sim_scenario sim_scenarios_stall[] = {
     {"stall-retry", "a member could apply the entry while the fate of its drop is open", 5, 0, stall_retry},
     {"stall-power-cut", "as stall-retry, after a power cut of that member", 5, 0, stall_power_cut},
     {"stall-earlier", "a member stalls at an earlier entry than the others", 3, 0, stall_earlier},
+    {"declined-store", "a follower has no memory to store an entry, and gets a snapshot", 3, 0, declined_store},
+    {"declined-apply", "a follower has no memory to apply an entry, and gets a snapshot", 3, 0, declined_apply},
+    {"declined-election", "the leader crashes while a follower declines an entry", 3, 0, declined_election},
     {0},
 };

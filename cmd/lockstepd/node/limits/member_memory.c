@@ -7,7 +7,6 @@
 #include "base/number.h"
 #include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/cluster_options.h"
-#include "cmd/lockstepd/node/limits/traffic.h"
 #include "store/settings.h"
 
 #define NAME_MAX_BYTES 48u
@@ -94,17 +93,6 @@ static void consider_free(struct member_least *least, const struct member_bound 
     }
 }
 
-/* A learner does not limit the data. If it has too much, it still counts as having some memory free. */
-static void consider_learner(struct member_least *least, const struct member_bound *b, const struct member_bound *own,
-                             const struct member_data *data)
-{
-    struct member_least alone = MEMBER_LEAST_NONE;
-
-    consider_free(&alone, b, own, data);
-    least->learner_free =
-        min_u64(least->learner_free, max_u64(alone.peak_free, b->bytes * data->n_groups / TRAFFIC_PART));
-}
-
 static struct member_bound stored_bound(struct group *first, uint64_t id)
 {
     return (struct member_bound){id, stored(first, memory_prefix, id), stored(first, tier_prefix, id),
@@ -121,13 +109,11 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
         const struct member_bound bound = id == m->own.id ? m->own : stored_bound(first, id);
-        least->lacks_swap = least->lacks_swap || bound.lacks_swap;
         if (info.servers[i].voter && bound.bytes != 0) {
+            least->lacks_swap = least->lacks_swap || bound.lacks_swap;
             consider(least, &bound, data);
             consider_free(least, &bound, &m->own, data);
             is_known = true;
-        } else if (bound.lacks_swap && bound.bytes != 0) {
-            consider_learner(least, &bound, &m->own, data);
         }
     }
     if (!is_known) {

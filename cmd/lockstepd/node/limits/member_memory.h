@@ -33,12 +33,10 @@ struct member_least {
     struct member_bound bound;
     uint64_t credit_bytes, expected_bytes;
     uint64_t resident_free, peak_free; /* what all voters have free: see executor_capacity */
-    uint64_t learner_free;             /* what all learners that can't swap have for entries on their way */
     bool is_tiered;                    /* some voter relies on its disk */
-    bool lacks_swap;                   /* some member does */
+    bool lacks_swap;                   /* some voter does */
 };
-#define MEMBER_LEAST_NONE                                                                                              \
-    ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX, .learner_free = INT64_MAX})
+#define MEMBER_LEAST_NONE ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX})
 
 /* The node embeds this struct. */
 struct member_memory {

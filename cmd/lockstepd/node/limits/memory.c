@@ -2,10 +2,8 @@
 
 #include "base/levels.h"
 #include "base/number.h"
-#include "base/swappable.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
-#include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/limits/traffic.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
@@ -17,7 +15,6 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
-#define SWAP_CHECK_MS 1000u
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
  * free. */
 #define BURST_PART 16u
@@ -413,8 +410,7 @@ static uint64_t used_without_clients(const struct node_memory *m)
     return saturating_sub(m->account.used_bytes, client_bytes(m));
 }
 
-/* Returns what the process uses while it has no large work. */
-static uint64_t calm_bytes(const struct node_memory *m)
+uint64_t node_memory_calm(const struct node_memory *m)
 {
     return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 }
@@ -438,9 +434,13 @@ void node_memory_enforce(struct node_memory *m)
     limit_groups(m);
     c->maxmemory_clients_safe = left < most ? left : most;
     /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
-    const uint64_t others = max_u64(used_without_clients(m), calm_bytes(m));
+    const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
     const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
+    const uint64_t beside = node_buffers_left_for_clients(m);
+    if (beside != 0) {
+        c->maxmemory_clients_safe = c->maxmemory_clients_most = min_u64(beside, c->maxmemory_clients_safe);
+    }
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
     }
@@ -531,88 +531,9 @@ static void note_claims(struct node_memory *m)
     }
 }
 
-/* Returns why a file takes as much of this node's limit as the heap does, or NULL. */
-static const char *why_files_count(const struct node_memory *m)
-{
-    /* A process maps more than it uses. */
-    const uint64_t mapped = 2 * m->budget.bytes + traffic_bytes_max(m->budget.n_groups);
-
-    if (m->budget.address_bytes != 0 && m->budget.address_bytes < mapped) {
-        return "ulimit -v counts mapped files, and ulimit -d would not";
-    }
-    return !m->budget.counts_mappings && swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
-}
-
-/* A block stays on the heap only if as much stays free for each group. Each may soon add that much to its data, or to a
- * buffer that it has not filled yet. */
-static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
-{
-    const struct node_memory *m = ctx;
-    const uint64_t used = measure_cb(ctx);
-
-    if (why_files_count(m) != NULL || used + (m->budget.n_groups + 1) * bytes <= m->account.limit_bytes) {
-        return SWAP_NEEDLESS;
-    }
-    return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
-}
-
-/* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers. */
-static bool has_room_cb(void *ctx, uint64_t bytes)
-{
-    struct node_memory *m = ctx;
-    const uint64_t spare = m->budget.bytes / 16;
-
-    return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, calm_bytes(m) + spare / 2));
-}
-
-/* Leaders may have taken an entry while this node could swap, or before it joined. A lack of disk space passes, so the
- * node waits unless all copies fit. Otherwise the wait may last, so it does that only if the entry would surely end it.
- */
-static bool holds_entries_cb(void *ctx, uint64_t bytes)
-{
-    struct node_memory *m = ctx;
-
-    if (bytes < SWAPPABLE_BYTES_MIN || is_overruled(m)) {
-        return true;
-    }
-    const char *lasting = why_files_count(m);
-    const bool fits = measure_cb(ctx) + (TRAFFIC_COPIES - (lasting != NULL ? 2 : 1)) * bytes <= m->budget.bytes;
-    const char *why = fits ? NULL : lasting != NULL ? lasting : swap_why_blocked(TRAFFIC_COPIES * bytes);
-    if (why != NULL && !m->declines_entries) {
-        node_log(
-            m->node, 1,
-            "entries of %llu MB don't fit into memory: this node lags until it can swap them (%s), or gets a snapshot",
-            (unsigned long long)(bytes >> 20), why);
-    }
-    m->declines_entries = why != NULL;
-    return why == NULL;
-}
-
-/* A node whose memory holds the largest entries of all groups at once does not count on files. */
-static void check_swap(struct node_memory *m, uint64_t now_ms)
-{
-    if (now_ms < m->swap_check_ms) {
-        return;
-    }
-    m->swap_check_ms = now_ms + SWAP_CHECK_MS;
-    const uint64_t most = traffic_bytes_max(m->budget.n_groups);
-    const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
-    const char *why = why_files_count(m);
-
-    why = why == NULL && is_small ? swap_why_blocked(most) : why;
-    if (is_small && why != NULL && !m->members.own.lacks_swap) {
-        node_log(m->node, 2, "this node can't swap large entries (%s), so writes that it could not hold are refused",
-                 why);
-    }
-    m->account.swaps = is_small && why == NULL;
-    m->members.own.lacks_swap = is_small && why != NULL;
-}
-
 void node_memory_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_room_cb, m});
-    m->windows.holds_entries = holds_entries_cb;
-    m->windows.ctx = m;
+    node_buffers_start(m);
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
@@ -646,8 +567,8 @@ static void limit_traffic(struct node_memory *m)
     const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, calm_bytes(m)), least) : INT64_MAX,
-                  min_u64(max_u64(m->least.peak_free, least), m->least.learner_free), !m->least.lacks_swap);
+    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, node_memory_calm(m)), least) : INT64_MAX,
+                  max_u64(m->least.peak_free, least), !m->least.lacks_swap);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
@@ -664,7 +585,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     m->members.groups_max = find_groups_max(m);
-    check_swap(m, now_ms);
+    node_buffers_tick(m, now_ms);
     member_memory_tick(&m->members, node_first_group(m->node), now_ms);
     node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {

@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
 
+#include "cmd/lockstepd/node/limits/buffers.h"
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/tier/tiering.h"
@@ -19,6 +20,7 @@ struct node_memory {
     struct memory_budget budget;
     struct member_memory members;
     struct tiering tiering;
+    struct node_buffers buffers;
     /* private */
     struct node *node;
     struct replica_windows windows;
@@ -47,10 +49,8 @@ struct node_memory {
     uint64_t idle_bytes;             /* memory besides the data, when the node last had no large work */
     uint64_t stack_bytes;            /* the part of idle_bytes that is mapped, but not used */
     uint64_t refresh_ms;             /* when the budget is read again */
-    uint64_t swap_check_ms;          /* when the disk is asked again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    bool declines_entries;           /* the last large ones had no place */
     bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */
 };
 
@@ -64,6 +64,8 @@ void node_memory_follow(struct node_memory *memory);
 void node_memory_tick(struct node_memory *memory, uint64_t now_ms);
 /* Call it every 100 ms or so: notices within a second if the memory that the process may use has changed. */
 void node_memory_resize(struct node_memory *memory, uint64_t now_ms);
+/* Returns what the process uses while it has no large work. */
+uint64_t node_memory_calm(const struct node_memory *memory);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
 void node_memory_enforce(struct node_memory *memory);
 /* Call it before the groups propose. */

@@ -11,6 +11,11 @@ static uint64_t follower_copies(unsigned n)
     return (TRAFFIC_COPIES - 1) * (uint64_t)n + 1;
 }
 
+uint64_t traffic_ceiling(const struct account *a)
+{
+    return a->fatal_bytes - a->fatal_bytes / 32;
+}
+
 uint64_t traffic_bytes_max(unsigned n_groups)
 {
     return follower_copies(n_groups) * STORE_WHOLE_BYTES_MAX;
@@ -38,4 +43,8 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, 
                                                          least_free / (follower_copies(n_leaders) + n_groups - 1));
     a->write_max = all_swap ? 0 : write_max;
     a->effects_max = all_swap ? 0 : effects_max;
+    /* A quarter of what an entry leaves is for connections, and for the small requests that are never refused. */
+    const uint64_t entry_copies = (TRAFFIC_COPIES - 1) * min_u64(write_max, c->entry_bytes_max);
+    const uint64_t left = saturating_sub(own_free, entry_copies + a->fatal_bytes - traffic_ceiling(a));
+    a->forwarded_max = all_swap || a->swaps ? 0 : max_u64(left / 4 * 3, ACCOUNT_LARGE_BYTES);
 }

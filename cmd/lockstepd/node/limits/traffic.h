@@ -13,12 +13,16 @@
  * time has one more copy. */
 #define TRAFFIC_COPIES 4u
 
+struct account;
 struct node;
 
+/* Returns the memory up to which a node takes entries that it can't swap, or 0 if there is no bound. The rest is for
+ * what a cgroup counts beside the process, such as the kernel's tables. */
+uint64_t traffic_ceiling(const struct account *account);
 /* Returns what the copies of the largest entries of all groups take together. */
 uint64_t traffic_bytes_max(unsigned n_groups);
 /* Sets the bounds of the node's account and windows. The amounts are what the data leaves free in this node, and in
- * the smallest other member that counts; INT64_MAX if there is no bound. Without `all_swap`, some member would need to
+ * the smallest other voter; INT64_MAX if there is no bound. Without `all_swap`, some voter would need to
  * swap and can't, so the size of writes is bounded, too. */
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap);
 

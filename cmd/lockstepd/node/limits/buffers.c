@@ -1,0 +1,144 @@
+#include "cmd/lockstepd/node/limits/buffers.h"
+
+#include "base/number.h"
+#include "base/swappable.h"
+#include "cmd/lockstepd/node/limits/memory.h"
+#include "cmd/lockstepd/node/limits/swap.h"
+#include "cmd/lockstepd/node/limits/traffic.h"
+#include "cmd/lockstepd/node/node.h"
+#include "store/parts.h"
+
+#define CHECK_MS 1000u
+/* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
+#define WANTED_MS 10000u
+
+static uint64_t used_bytes(struct node_memory *m)
+{
+    return m->account.measure(m->account.ctx);
+}
+
+/* Returns why a file takes as much of this node's limit as the heap does, or NULL. */
+static const char *why_files_count(const struct node_memory *m)
+{
+    /* A process maps more than it uses. */
+    const uint64_t mapped = 2 * m->budget.bytes + traffic_bytes_max(m->budget.n_groups);
+
+    if (m->budget.address_bytes != 0 && m->budget.address_bytes < mapped) {
+        return "ulimit -v counts mapped files, and ulimit -d would not";
+    }
+    return !m->budget.counts_mappings && swap_stats().is_in_memory ? "its data directory is in memory" : NULL;
+}
+
+static const char *why_not_swapped(const struct node_memory *m, uint64_t bytes)
+{
+    const char *why = why_files_count(m);
+
+    return why != NULL ? why : swap_why_blocked(bytes);
+}
+
+/* A block stays on the heap only if as much stays free for each group. Each may soon add that much to its data, or to a
+ * buffer that it has not filled yet. */
+static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
+{
+    struct node_memory *m = ctx;
+    const uint64_t used = used_bytes(m);
+
+    if (why_files_count(m) != NULL || used + (m->budget.n_groups + 1) * bytes <= m->account.limit_bytes) {
+        return SWAP_NEEDLESS;
+    }
+    return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
+}
+
+/* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers. */
+static bool has_room_cb(void *ctx, uint64_t bytes)
+{
+    struct node_memory *m = ctx;
+    const uint64_t spare = m->budget.bytes / 16;
+
+    return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, node_memory_calm(m) + spare / 2));
+}
+
+/* --- Entries that can't be swapped -------------------------------------------------------------------------------- */
+
+/* True if the copies of an entry can be swapped, or if `needed` more bytes keep the process within `most`. */
+static bool takes_entry(struct node_memory *m, uint64_t bytes, uint64_t needed, uint64_t most)
+{
+    struct node_buffers *b = &m->buffers;
+    const char *why = m->account.fatal_bytes == 0 || used_bytes(m) + needed <= most
+                          ? NULL
+                          : why_not_swapped(m, TRAFFIC_COPIES * bytes);
+
+    if (why == NULL || account_reserve_below(&m->account, needed, most)) {
+        b->wanted_bytes = needed < b->wanted_bytes ? b->wanted_bytes : 0;
+        return true;
+    }
+    if (b->wanted_bytes == 0) {
+        node_log(m->node, 1, "an entry of %llu MB does not fit into memory, and this node can't swap it (%s)",
+                 (unsigned long long)(bytes >> 20), why);
+    }
+    b->wanted_bytes = needed;
+    b->wanted_until_ms = b->now_ms + WANTED_MS;
+    return false;
+}
+
+/* Leaders may have taken an entry while this node could swap, or before it joined, and they don't know what its clients
+ * hold. The frame is in memory already, and the log takes two more copies. The data usually takes the frame's place,
+ * which the node counts on only if a commit may depend on it. */
+static bool can_store_cb(void *ctx, uint64_t bytes, bool is_committed)
+{
+    struct node_memory *m = ctx;
+
+    return bytes < SWAPPABLE_BYTES_MIN ||
+           takes_entry(m, bytes, (2 + (uint64_t)is_committed) * bytes, traffic_ceiling(&m->account));
+}
+
+/* The parts of an entry are small, but they are joined in memory. They stay there while a snapshot is fetched instead,
+ * so they leave the account's margin to that. */
+static bool can_apply_cb(void *ctx, const void *data, size_t len)
+{
+    struct node_memory *m = ctx;
+    const uint64_t bytes = store_join_bytes(data, len);
+
+    return bytes < SWAPPABLE_BYTES_MIN || takes_entry(m, bytes, bytes, m->account.limit_bytes);
+}
+
+uint64_t node_buffers_left_for_clients(const struct node_memory *m)
+{
+    const uint64_t wanted = m->buffers.wanted_bytes + m->buffers.wanted_bytes / 2; /* with the frame */
+    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), node_memory_calm(m) + wanted);
+
+    return wanted == 0 || left == 0 ? 0 : max_u64(saturating_sub(left, m->account.waiting_bytes), left / 8);
+}
+
+/* --- Life --------------------------------------------------------------------------------------------------------- */
+
+void node_buffers_start(struct node_memory *m)
+{
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_room_cb, m});
+    m->windows.can_store = can_store_cb;
+    m->windows.can_apply = can_apply_cb;
+    m->windows.ctx = m;
+}
+
+/* A node whose memory holds the largest entries of all groups at once does not count on files. */
+void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
+{
+    struct node_buffers *b = &m->buffers;
+
+    b->now_ms = now_ms;
+    b->wanted_bytes = now_ms < b->wanted_until_ms ? b->wanted_bytes : 0;
+    if (now_ms < b->check_ms) {
+        return;
+    }
+    b->check_ms = now_ms + CHECK_MS;
+    const uint64_t most = traffic_bytes_max(m->budget.n_groups);
+    const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
+    const char *why = is_small ? why_not_swapped(m, most) : NULL;
+
+    if (why != NULL && !m->members.own.lacks_swap) {
+        node_log(m->node, 2, "this node can't swap large entries (%s), so writes that it could not hold are refused",
+                 why);
+    }
+    m->account.swaps = is_small && why == NULL;
+    m->members.own.lacks_swap = why != NULL;
+}

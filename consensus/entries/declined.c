@@ -1,0 +1,43 @@
+#include "consensus/entries/declined.h"
+
+#include "consensus/replica/internal.h"
+
+static bool note(struct replica *r, uint64_t index, bool is_taken)
+{
+    if (!is_taken || r->declined.index == index) {
+        r->declined.index = is_taken ? 0 : index;
+    }
+    return is_taken;
+}
+
+bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed)
+{
+    const struct replica_windows *w = r->config.windows;
+
+    return w == NULL || w->can_store == NULL || note(r, index, w->can_store(w->ctx, bytes, is_committed));
+}
+
+bool replica_may_apply(struct replica *r, const void *data, size_t len)
+{
+    const struct replica_windows *w = r->config.windows;
+
+    if (w == NULL || w->can_apply == NULL ||
+        note(r, r->apply.index + 1, r->core.role == CORE_LEADER || w->can_apply(w->ctx, data, len))) {
+        return true;
+    }
+    r->declined.retry_us = replica_now_us(r) + replica_heartbeat_us(r);
+    return false;
+}
+
+bool replica_declined_waits(const struct replica *r)
+{
+    return r->declined.index == r->apply.index + 1 && replica_now_us(r) < r->declined.retry_us &&
+           r->core.role != CORE_LEADER;
+}
+
+uint64_t replica_declined_index(const struct replica *r)
+{
+    const uint64_t index = r->declined.index;
+
+    return index > r->apply.index && index <= r->log.sender.commit && r->core.role != CORE_LEADER ? index : 0;
+}

@@ -1,0 +1,24 @@
+/* A follower *declines* an entry for which the owner has no memory (replica_windows): it does not store the entry, or
+ * does not apply it, and tries again later. Once the entry is committed, the follower also asks its leader for a
+ * snapshot that covers it (integrity/rebuild.c). A leader declines nothing, since its group would stop. */
+#ifndef LOCKSTEP_CONSENSUS_ENTRIES_DECLINED_H
+#define LOCKSTEP_CONSENSUS_ENTRIES_DECLINED_H
+
+#include "consensus/replica.h"
+
+struct replica_declined {
+    /* private */
+    uint64_t index;    /* the entry that was last declined, or 0 if it has been taken since */
+    uint64_t retry_us; /* it is not applied before this time */
+};
+
+/* True if the leader's entries from `index` on, of so many bytes, may be stored. */
+bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed);
+/* True if the next entry, which has these bytes, may be applied. */
+bool replica_may_apply(struct replica *r, const void *data, size_t len);
+/* True if the next entry to apply was declined a moment ago. */
+bool replica_declined_waits(const struct replica *r);
+/* Returns the index of a committed entry that is declined, or 0. */
+uint64_t replica_declined_index(const struct replica *r);
+
+#endif
