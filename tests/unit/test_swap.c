@@ -18,7 +18,7 @@ static enum swap_need need_cb(void *ctx, uint64_t bytes)
     return is_short ? SWAP_NEEDED : SWAP_NEEDLESS;
 }
 
-static bool has_room_cb(void *ctx, uint64_t bytes)
+static bool has_capacity_cb(void *ctx, uint64_t bytes)
 {
     (void)ctx;
     return bytes <= 2 * LARGE;
@@ -27,7 +27,7 @@ static bool has_room_cb(void *ctx, uint64_t bytes)
 static void setup(void)
 {
     is_short = true;
-    swap_start(&(struct swap_config){.dir = ".", .need = need_cb, .has_room = has_room_cb});
+    swap_start(&(struct swap_config){.dir = ".", .need = need_cb, .has_capacity = has_capacity_cb});
 }
 
 static void expect_on_heap(size_t bytes)

@@ -777,7 +777,7 @@ const struct memory_budget *node_budget(const struct node *node)
 
 bool node_declines_entries(const struct node *node)
 {
-    return node->memory.buffers.wanted_bytes != 0;
+    return node->memory.buffers.declined_bytes != 0;
 }
 
 const struct tiering *node_tiering(const struct node *node)

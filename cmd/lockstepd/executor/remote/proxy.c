@@ -212,7 +212,8 @@ static bool go_on_cb(struct exec_request *request)
     return !p->apart.failed && !p->record.failed;
 }
 
-/* Replace a reply that is too large to send with an error. For a write, the other node gets the reply from its log. */
+/* Replace a reply that is too large to send or to hold with an error. For a write, the other node gets the reply from
+ * its log. */
 static void replace_reply(struct proxy *p, struct exec_request *request)
 {
     struct resp_buffer *frame = frame_of(p);
@@ -252,7 +253,8 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
     return outcome == EXEC_NOT_KNOWN ? outcome : EXEC_REFUSED;
 }
 
-/* Complete the item of a finished reply. If memory ran out, the whole frame is dropped and the peer is notified. */
+/* Complete the item of a finished reply. If memory ran out for the shared frame, that is dropped whole and the peer is
+ * notified. */
 static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request *q, const struct trace_report *phases)
 {
     struct resp_buffer *frame = frame_of(p);
@@ -262,7 +264,7 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
     if (q->request.reads_reply && !was_cut) {
         append_recorded(frame, &p->record);
     }
-    if (was_cut || (!frame->failed && wire_reply_len(frame, p->item) > WIRE_REPLY_BYTES_MAX)) {
+    if (was_cut || (frame->failed ? p->apart.len > 0 : wire_reply_len(frame, p->item) > WIRE_REPLY_BYTES_MAX)) {
         replace_reply(p, &q->request);
     }
     if (!frame->failed) {

@@ -10,7 +10,7 @@
 
 #define CHECK_MS 1000u
 /* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
-#define WANTED_MS 10000u
+#define DECLINED_MS 10000u
 
 static uint64_t used_bytes(struct node_memory *m)
 {
@@ -50,7 +50,7 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
 }
 
 /* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers. */
-static bool has_room_cb(void *ctx, uint64_t bytes)
+static bool has_capacity_cb(void *ctx, uint64_t bytes)
 {
     struct node_memory *m = ctx;
     const uint64_t spare = m->budget.bytes / 16;
@@ -60,36 +60,40 @@ static bool has_room_cb(void *ctx, uint64_t bytes)
 
 /* --- Entries that can't be swapped -------------------------------------------------------------------------------- */
 
-/* True if the copies of an entry can be swapped, or if `needed` more bytes keep the process within `most`. */
+/* True if `needed` more bytes keep the process within `most`, or if the copies of the entry can be swapped. */
 static bool takes_entry(struct node_memory *m, uint64_t bytes, uint64_t needed, uint64_t most)
 {
     struct node_buffers *b = &m->buffers;
-    const char *why = m->account.fatal_bytes == 0 || used_bytes(m) + needed <= most
-                          ? NULL
-                          : why_not_swapped(m, TRAFFIC_COPIES * bytes);
+    const bool fits = m->account.fatal_bytes == 0 || used_bytes(m) + needed <= most;
+    const char *why = fits ? NULL : why_not_swapped(m, TRAFFIC_COPIES * bytes);
 
     if (why == NULL || account_reserve_below(&m->account, needed, most)) {
-        b->wanted_bytes = needed < b->wanted_bytes ? b->wanted_bytes : 0;
+        b->declined_bytes = bytes < b->declined_bytes ? b->declined_bytes : 0;
         return true;
     }
-    if (b->wanted_bytes == 0) {
+    if (b->declined_bytes == 0) {
         node_log(m->node, 1, "an entry of %llu MB does not fit into memory, and this node can't swap it (%s)",
                  (unsigned long long)(bytes >> 20), why);
     }
-    b->wanted_bytes = needed;
-    b->wanted_until_ms = b->now_ms + WANTED_MS;
+    b->declined_bytes = bytes;
+    b->declined_until_ms = b->now_ms + DECLINED_MS;
+    b->blocks_commit = false;
     return false;
 }
 
 /* Leaders may have taken an entry while this node could swap, or before it joined, and they don't know what its clients
- * hold. The frame is in memory already, and the log takes two more copies. The data usually takes the frame's place,
- * which the node counts on only if a commit may depend on it. */
+ * hold. The frame is one copy, and in memory already. The data usually takes its place, which the node counts on only
+ * if a commit may depend on it. */
 static bool can_store_cb(void *ctx, uint64_t bytes, bool is_committed)
 {
     struct node_memory *m = ctx;
+    const uint64_t copies = TRAFFIC_COPIES - (is_committed ? 1 : 2);
 
-    return bytes < SWAPPABLE_BYTES_MIN ||
-           takes_entry(m, bytes, (2 + (uint64_t)is_committed) * bytes, traffic_ceiling(&m->account));
+    if (bytes < SWAPPABLE_BYTES_MIN || takes_entry(m, bytes, copies * bytes, traffic_ceiling(&m->account))) {
+        return true;
+    }
+    m->buffers.blocks_commit = !is_committed;
+    return false;
 }
 
 /* The parts of an entry are small, but they are joined in memory. They stay there while a snapshot is fetched instead,
@@ -104,17 +108,17 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
 
 uint64_t node_buffers_left_for_clients(const struct node_memory *m)
 {
-    const uint64_t wanted = m->buffers.wanted_bytes + m->buffers.wanted_bytes / 2; /* with the frame */
-    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), node_memory_calm(m) + wanted);
+    const uint64_t copies = m->buffers.blocks_commit ? (TRAFFIC_COPIES - 1) * m->buffers.declined_bytes : 0;
+    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), node_memory_calm(m) + copies);
 
-    return wanted == 0 || left == 0 ? 0 : max_u64(saturating_sub(left, m->account.waiting_bytes), left / 8);
+    return copies == 0 || left == 0 ? 0 : max_u64(saturating_sub(left, m->account.waiting_bytes), left / 8);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
 void node_buffers_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_room_cb, m});
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
     m->windows.ctx = m;
@@ -126,7 +130,7 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
     struct node_buffers *b = &m->buffers;
 
     b->now_ms = now_ms;
-    b->wanted_bytes = now_ms < b->wanted_until_ms ? b->wanted_bytes : 0;
+    b->declined_bytes = now_ms < b->declined_until_ms ? b->declined_bytes : 0;
     if (now_ms < b->check_ms) {
         return;
     }

@@ -435,7 +435,9 @@ void node_memory_enforce(struct node_memory *m)
     c->maxmemory_clients_safe = left < most ? left : most;
     /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
     const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
-    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
+    /* A node that can't swap must be able to read an entry's frame, or it would never make room for the entry. */
+    const uint64_t frame = m->members.own.lacks_swap ? min_u64(m->account.write_max, c->entry_bytes_max) : 0;
+    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others + frame);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     const uint64_t beside = node_buffers_left_for_clients(m);
     if (beside != 0) {
