@@ -60,6 +60,9 @@ struct peers_config {
     /* Called when part of a large frame has arrived, at most every 10 ms for each connection. Frames keep their order,
      * so until the rest is there, this may be the only sign of life. Optional. */
     void (*arriving)(void *ctx, uint64_t peer_id);
+    /* Called for a frame of `len` bytes that was skipped for lack of memory, with its first FRAME_SKIPPED_BYTES.
+     * Returning false closes the connection, as happens without this callback. */
+    bool (*skipped)(void *ctx, uint64_t peer_id, const void *head, size_t len);
     /* True if the owner has no time for frames in this loop iteration. Then connections are read at most every other
      * iteration, and only a little, so that TCP holds the peers back. Optional. */
     bool (*busy)(void *ctx);

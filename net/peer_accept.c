@@ -248,6 +248,13 @@ static void accepted_frame(struct accepted *in, enum frame_kind kind, const void
     }
 }
 
+static bool accepted_may_skip(const struct accepted *in, enum frame_kind kind, const void *head, size_t len)
+{
+    const struct peers_config *c = &in->peers->config;
+    return in->state == ACCEPTED_UP && kind == FRAME_DATA && c->skipped != NULL &&
+           c->skipped(c->ctx, in->id, head, len);
+}
+
 static void accepted_frames(struct accepted *in)
 {
     enum frame_status status = FRAME_OK;
@@ -256,6 +263,9 @@ static void accepted_frames(struct accepted *in)
         const void *payload;
         size_t len;
         status = frame_reader_next(&in->reader, &kind, &payload, &len);
+        if (status == FRAME_SKIPPED && accepted_may_skip(in, kind, payload, len)) {
+            continue;
+        }
         if (status != FRAME_OK) {
             break;
         }

@@ -17,6 +17,17 @@ bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool i
     return w == NULL || w->can_store == NULL || note(r, index, w->can_store(w->ctx, bytes, is_committed));
 }
 
+bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len)
+{
+    const bool has_entries = message_begins_append(head.iov_base, head.iov_len);
+
+    if (has_entries && r->started && !r->dead && replica_follows(r, peer, r->core.term)) {
+        const uint64_t index = wal_last(r->log.wal) + 1;
+        (void)replica_may_store(r, index, len, index <= r->log.sender.commit);
+    }
+    return has_entries;
+}
+
 bool replica_may_apply(struct replica *r, const void *data, size_t len)
 {
     const struct replica_windows *w = r->config.windows;

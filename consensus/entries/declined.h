@@ -12,6 +12,11 @@ struct replica_declined {
     uint64_t retry_us; /* it is not applied before this time */
 };
 
+/* Call for a frame of `len` bytes from `peer` that did not fit into memory, and begins with `head`. Returns true if it
+ * has entries, which then count as declined. */
+bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len);
+
+/* Inside consensus/: */
 /* True if the leader's entries from `index` on, of so many bytes, may be stored. */
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed);
 /* True if the next entry, which has these bytes, may be applied. */

@@ -408,6 +408,14 @@ static bool finish_decoding(struct codec *c, struct message *m, struct message_e
     }
 }
 
+bool message_begins_append(const void *bytes, size_t len)
+{
+    struct wire_head h = {0};
+
+    memcpy(&h, bytes, len < sizeof h ? len : sizeof h);
+    return h.channel == MESSAGE_CHANNEL && h.version == MESSAGE_VERSION && h.type == MESSAGE_APPEND;
+}
+
 __attribute__((flatten)) bool message_decode(const void *frame, size_t len, struct message *m,
                                              struct message_entry *entries)
 {

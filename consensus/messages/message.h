@@ -296,5 +296,7 @@ static inline size_t message_padded(size_t len)
 /* Decode a frame. The entries of an APPEND are put into `entries`, which has space for MESSAGE_ENTRIES_MAX. Their data,
  * and that of a snapshot, points into the frame. Returns false if the frame is malformed. */
 bool message_decode(const void *frame, size_t len, struct message *message, struct message_entry *entries);
+/* True if these are the first bytes of a MESSAGE_APPEND. */
+bool message_begins_append(const void *bytes, size_t len);
 
 #endif

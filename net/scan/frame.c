@@ -11,6 +11,10 @@
 #include "base/number.h"
 #include "base/swappable.h"
 
+#define SKIPPED_WIRE_BYTES (FRAME_HEADER_BYTES + FRAME_SKIPPED_BYTES)
+/* Only a frame whose buffer is this large already is skipped, in that buffer. */
+#define SKIPPED_BYTES_MIN (REFUSABLE_BYTES_MIN / 4)
+
 #define MAGIC_0 'L'
 #define MAGIC_1 'K'
 /* Between frames a reader keeps a buffer of at most this size. */
@@ -115,6 +119,16 @@ static void reader_compact(struct frame_reader *r)
     r->end = held;
 }
 
+/* Discards what has arrived of a frame that is being skipped. */
+static void reader_skip(struct frame_reader *r)
+{
+    char *rest = r->data + r->start + SKIPPED_WIRE_BYTES;
+    const size_t held = r->end - r->start - SKIPPED_WIRE_BYTES, gone = held < r->to_skip ? held : r->to_skip;
+    memmove(rest, rest + gone, held - gone);
+    r->end -= gone;
+    r->to_skip -= gone;
+}
+
 /* Returns how many bytes of the first buffered frame have not arrived, or 0 if that is not known yet. */
 static size_t frame_missing(const struct frame_reader *r)
 {
@@ -128,7 +142,10 @@ static size_t frame_missing(const struct frame_reader *r)
 enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char **space, size_t *len)
 {
     reader_compact(r);
-    const size_t missing = frame_missing(r);
+    if (r->skips) {
+        reader_skip(r);
+    }
+    const size_t missing = r->skips ? 0 : frame_missing(r);
     if (want == 0) {
         want = 1;
     }
@@ -137,12 +154,18 @@ enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char *
         const size_t more = r->end > want ? r->end : want;
         const size_t goal = r->end + (missing > 0 && missing < more ? missing : more);
         char *data = swappable_realloc(r->data, r->end, goal);
-        if (data == NULL) {
+        if (data == NULL && (missing == 0 || r->end < SKIPPED_BYTES_MIN)) {
             return FRAME_NO_MEMORY;
         }
-        assert((uintptr_t)data % FRAME_ALIGN == 0);
-        r->data = data;
-        r->capacity = goal;
+        if (data == NULL) {
+            r->skips = true;
+            r->to_skip = missing;
+            r->end = SKIPPED_WIRE_BYTES;
+        } else {
+            assert((uintptr_t)data % FRAME_ALIGN == 0);
+            r->data = data;
+            r->capacity = goal;
+        }
     }
     *space = r->data + r->end;
     *len = r->capacity - r->end;
@@ -176,17 +199,22 @@ enum frame_status frame_reader_next(struct frame_reader *r, enum frame_kind *kin
         return FRAME_TOO_BIG;
     }
     const size_t wire_bytes = frame_wire_bytes(bytes);
-    if (held < wire_bytes) {
+    const bool skips = r->skips;
+    if (skips) {
+        reader_skip(r);
+    }
+    if (skips ? r->to_skip > 0 : held < wire_bytes) {
         return FRAME_AGAIN;
     }
-    if (le_get(frame + 8, 8) != frame_checksum(frame, wire_bytes)) {
+    if (!skips && le_get(frame + 8, 8) != frame_checksum(frame, wire_bytes)) {
         return FRAME_CORRUPT;
     }
     *kind = (enum frame_kind)frame[7];
     *payload = frame + FRAME_HEADER_BYTES;
     *len = bytes;
-    r->start += wire_bytes;
-    return FRAME_OK;
+    r->start += skips ? SKIPPED_WIRE_BYTES : wire_bytes;
+    r->skips = false;
+    return skips ? FRAME_SKIPPED : FRAME_OK;
 }
 
 enum frame_status frame_read_one(const void *bytes, size_t len, enum frame_kind *kind, struct iovec *payload)

@@ -29,6 +29,7 @@ enum frame_kind {
     X(FRAME_BAD_KIND, "unknown frame kind")                                                                            \
     X(FRAME_TOO_BIG, "frame larger than allowed")                                                                      \
     X(FRAME_CORRUPT, "frame checksum mismatch")                                                                        \
+    X(FRAME_SKIPPED, "no memory for a large frame")                                                                    \
     X(FRAME_NO_MEMORY, "out of memory")
 enum frame_status {
 #define X(name, text) name,
@@ -49,12 +50,17 @@ void frame_write(void *to, enum frame_kind kind, const struct iovec *chunks, uns
  * and wire[n + 1] to the padding. Returns false if out of memory. */
 bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, unsigned n, size_t len);
 
+/* The bytes that are kept of the payload of a skipped frame. */
+#define FRAME_SKIPPED_BYTES 16u
+
 struct frame_reader {
     /* public */
     uint32_t bytes_max; /* a larger payload is an error; may be changed between frames */
     /* private */
     char *data;
     size_t start, end, capacity;
+    bool skips;     /* the first frame has lost all but its beginning */
+    size_t to_skip; /* its bytes that are yet to be discarded */
 };
 void frame_reader_init(struct frame_reader *reader, uint32_t bytes_max);
 void frame_reader_fini(struct frame_reader *reader);
@@ -69,8 +75,9 @@ static inline size_t frame_reader_held(const struct frame_reader *reader)
     return reader->end - reader->start;
 }
 /* Get the next whole frame, and verify its checksum. The payload is 8-byte aligned, and borrowed until the next call of
- * frame_reader_next or frame_reader_space. After any status but FRAME_OK and FRAME_AGAIN the connection must be
- * closed. */
+ * frame_reader_next or frame_reader_space. FRAME_SKIPPED gives a frame for which there was no memory: `*len` is its
+ * length, but the payload has only FRAME_SKIPPED_BYTES, and is not verified. After any other status but FRAME_OK and
+ * FRAME_AGAIN the connection must be closed. */
 enum frame_status frame_reader_next(struct frame_reader *reader, enum frame_kind *kind, const void **payload,
                                     size_t *len) __attribute__((warn_unused_result));
 

@@ -1,6 +1,7 @@
 """Small requests whose replies, or whose working memory, would take a full node past its limit. The limits are real, so
 the system ends a node that passes its own."""
 
+import concurrent.futures
 import contextlib
 import json
 from collections.abc import Iterator, Sequence
@@ -10,7 +11,7 @@ from cluster import Client, Cluster, Node, RespError, wait_for
 from harness import expect, expect_equal, expect_same_content, test
 from shards import ShardedCluster
 from test_memory import MIB
-from test_memory_account import TIMEOUT_S, Command, account, encode, limited, need_real_sizes, send, transaction
+from test_memory_account import TIMEOUT_S, Command, account, encode, limited, need_real_sizes, send, skip_reply, transaction
 from test_memory_traffic import FLAGS, await_catching_up, fill, filled
 
 # The first shard has the slot of the tag {b}, and the second that of {t}.
@@ -89,10 +90,11 @@ def followers_give_up_the_reads_of_a_transaction_from_another_shard() -> None:
 
 
 @contextlib.contextmanager
-def full_nodes(mib: list[int], flags: Sequence[str] = ()) -> Iterator[list[Node]]:
+def full_nodes(mib: list[int], flags: Sequence[str] = (), wrapper: str = "") -> Iterator[list[Node]]:
     need_real_sizes()
-    with memory_cgroups(mib) as wrapper:
-        with filled(limited(Cluster(len(mib), regions=["eu"], flags=[*FLAGS, *flags]), wrapper), min(mib), "z") as nodes:
+    with memory_cgroups(mib) as in_cgroup:
+        cluster = limited(Cluster(len(mib), regions=["eu"], flags=[*FLAGS, *flags]), wrapper + in_cgroup)
+        with filled(cluster, min(mib), "z") as nodes:
             yield nodes
 
 
@@ -177,3 +179,29 @@ def the_clients_that_one_loop_iteration_evicts_do_not_add_up() -> None:
 @test
 def the_clients_that_one_loop_iteration_evicts_do_not_add_up_with_threads() -> None:
     expect_evicted_clients_are_freed(["--io-threads", "2", "--io-threads-always-active", "yes"])
+
+
+@test
+def pipelines_of_medium_writes_wait_instead_of_being_refused() -> None:
+    commands = [("SET", f"key:{i}", b"v" * 50000) for i in range(300)]
+    with full_nodes([128] * 3, wrapper=f"ulimit -v {506 * 1024};") as nodes, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        for node in nodes[:2]:
+            def load_all(_: int, node: Node = node) -> set[str]:
+                with node.client(TIMEOUT_S) as client:
+                    return set(map(str, client.pipeline(commands)))
+
+            expect_equal(set().union(*pool.map(load_all, range(4))), {"OK"}, f"the replies at {node}")
+
+
+@test
+def a_batch_across_shards_is_split_if_its_replies_exceed_a_frame() -> None:
+    request, n_replies = encode(transaction(("INCR", THERE + "count"), ("MGET", HERE + "none", *[THERE + "string"] * 3)))
+    with two_shards([2048], [2048]) as cluster, contextlib.ExitStack() as stack:
+        node = cluster.first.nodes[0]
+        clients = [stack.enter_context(node.client(TIMEOUT_S)) for _ in range(10)]
+        node.pause()  # so that they share a batch
+        for client in clients:
+            client.socket.sendall(request)
+        node.resume()
+        expect_equal({skip_reply(client) for client in clients for _ in range(n_replies)}, {"ok"}, "the replies")
+        expect_equal(node.call("GET", THERE + "count"), b"10", "the executed increments")

@@ -4,6 +4,7 @@ the system ends a node that passes its own."""
 import collections
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import os
 import socket
@@ -16,6 +17,7 @@ import privileges
 from cgroups import memory_cgroups
 from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
+from test_backup import addr, run
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, VALUE_BYTES, Command, account, limited, need_real_sizes
 from test_memory_bursts import burst
@@ -202,6 +204,29 @@ def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() ->
         expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST[:12 * MIB])), {"OK": 1}, "the reply")
         expect(any(node.info("stats")["evicted_clients"] != "0" for node in followers), "no follower had to make room")
         expect_same_content(cluster)
+
+
+@test
+def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
+    need_real_sizes()
+    with memory_cgroups([2048, 2048, 96]) as wrapper:
+        no_swap = f'case " $* " in *"/node-3 "*) ulimit -v {430 * 1024};; esac; '
+        with limited(Cluster(3, flags=FLAGS), no_swap + wrapper) as cluster:
+            small = cluster.nodes[2]
+            if cluster.leader() is small:
+                run("transfer", 1, "--addr", addr(cluster))
+            run("member", "demote", 3, "--addr", addr(cluster))
+            leader = cluster.leader()
+            wait_for(lambda: int(leader.info("memory")["maxmemory"]) > 96 * MIB, what="the learner's bound to go")
+            keys = itertools.count()
+            while account(small, "used") < 80 * MIB:
+                for _ in range(4):
+                    leader.call("SETRANGE", next(keys), 500000, "x")
+                cluster.wait_converged()
+            expect_equal(leader.call("DEL", LARGEST), 0, "the reply")
+            cluster.wait_converged()
+            wait_log(small, "loading the snapshot")
+            expect("out of memory" not in small.log_text(), "a link has ended")
 
 
 @test

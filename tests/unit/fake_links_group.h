@@ -158,6 +158,11 @@ bool group_is_busy(const struct group *group)
     (void)group;
     return false;
 }
+bool replica_frame_skipped(struct replica *replica, uint64_t peer, struct iovec head, size_t len)
+{
+    (void)replica, (void)peer, (void)head, (void)len;
+    return false;
+}
 void replica_frame_arriving(struct replica *replica, uint64_t peer)
 {
     (void)replica, (void)peer;

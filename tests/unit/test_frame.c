@@ -5,6 +5,9 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/number.h"
+#include "base/refusable.h"
+
 START_TEST(a_frame_reader_takes_any_split)
 {
     _Alignas(8) char wire[512];
@@ -68,6 +71,45 @@ START_TEST(an_announced_frame_costs_nothing_before_bytes_arrive)
 }
 END_TEST
 
+bool heap_has_capacity(size_t bytes)
+{
+    (void)bytes;
+    return false;
+}
+
+/* The reader is fed in pieces of `_i` KiB, and asked for frames after every second one. */
+START_TEST(a_frame_without_memory_is_skipped_and_the_next_is_whole)
+{
+    static char large[3 * 1024 * 1024 + 5] = "the beginning of a large frame", wire[sizeof large + 64];
+    const size_t first = frame_wire_bytes(sizeof large), all = first + frame_wire_bytes(5);
+    struct frame_reader reader;
+    unsigned n_frames = 0;
+    frame_write(wire, FRAME_DATA, &(struct iovec){large, sizeof large}, 1, sizeof large);
+    frame_write(wire + first, FRAME_DATA, &(struct iovec){"hello", 5}, 1, 5);
+    frame_reader_init(&reader, UINT32_MAX);
+    for (size_t at = 0, turn = 0, len; at < all; turn++) {
+        char *space;
+        enum frame_kind kind;
+        const void *payload;
+        enum frame_status status;
+        ck_assert_int_eq(frame_reader_space(&reader, 4096, &space, &len), FRAME_OK);
+        len = min_u64(min_u64(len, (size_t)_i * 1024), all - at);
+        memcpy(space, wire + at, len);
+        frame_reader_fed(&reader, len);
+        at += len;
+        while ((turn % 2 == 0 || at == all) &&
+               (status = frame_reader_next(&reader, &kind, &payload, &len)) != FRAME_AGAIN) {
+            ck_assert_int_eq(status, n_frames == 0 ? FRAME_SKIPPED : FRAME_OK);
+            ck_assert_uint_eq(len, n_frames == 0 ? sizeof large : 5);
+            ck_assert_mem_eq(payload, n_frames == 0 ? large : "hello", n_frames == 0 ? FRAME_SKIPPED_BYTES : 5);
+            n_frames++;
+        }
+    }
+    ck_assert_uint_eq(n_frames, 2);
+    frame_reader_fini(&reader);
+}
+END_TEST
+
 START_TEST(the_wire_format_is_pinned)
 {
     _Alignas(8) unsigned char frame[32];
@@ -89,6 +131,7 @@ int main(void)
     tcase_add_test(tcase, a_frame_reader_takes_any_split);
     tcase_add_test(tcase, an_announced_frame_costs_nothing_before_bytes_arrive);
     tcase_add_test(tcase, the_wire_format_is_pinned);
+    tcase_add_loop_test(tcase, a_frame_without_memory_is_skipped_and_the_next_is_whole, 1, 8);
     suite_add_tcase(suite, tcase);
 
     return suite_run(suite);

@@ -7,6 +7,7 @@
 /* Measuring memory takes some microseconds, so it is repeated only after this many bytes, or this much time. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 #define CLAIM_INTERVAL_US 1000u
+#define MEDIUM_STEP_BYTES ((uint64_t)2 * 1024 * 1024)
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
 /* The copies that a write has at its leader: in its entry, the log's buffer and the data. With many links, their queues
@@ -111,7 +112,16 @@ bool account_reserve_request(struct account *a, uint64_t bytes, bool is_follower
         a->refusals++;
         return false;
     }
-    return account_reserve(a, bytes < ACCOUNT_LARGE_BYTES ? a->medium_bytes : 0, bytes);
+    if (bytes >= ACCOUNT_LARGE_BYTES) {
+        return account_reserve(a, 0, bytes);
+    }
+    /* One loop iteration may read thousands of them, so the clients' limit can't wait for the tick. */
+    if ((a->medium_bytes + bytes) / MEDIUM_STEP_BYTES > a->medium_bytes / MEDIUM_STEP_BYTES &&
+        a->requests_grew != NULL) {
+        measure(a);
+        a->requests_grew(a->ctx);
+    }
+    return account_reserve(a, a->medium_bytes, bytes);
 }
 
 uint64_t account_write_copies(const struct account *a)

@@ -24,9 +24,10 @@
 /* Starts as zeros, with the public members set. */
 struct account {
     /* public */
-    uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
-    void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
-    uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
+    uint64_t (*measure)(void *ctx);   /* bytes that the process uses now */
+    void (*trim)(void *ctx);          /* gives the allocator's free memory back to the system */
+    uint64_t (*flying)(void *ctx);    /* bytes of the large writes that all groups have accepted, and not applied */
+    void (*requests_grew)(void *ctx); /* waiting requests have taken memory that clients counted on. Optional */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
     /* The next four follow from the memory of all voters; 0: there is no bound. */
@@ -75,6 +76,13 @@ bool account_reserve(struct account *account, uint64_t held, uint64_t more);
 /* Like account_reserve, for the copy of a request that must wait. Those that are not large count as one holder, so that
  * they can't add up. */
 bool account_reserve_request(struct account *account, uint64_t bytes, bool is_follower);
+/* True if waiting requests are halfway to being refused. Clients that have some should then send no more. */
+static inline bool account_holds_many_requests(const struct account *a, bool is_follower)
+{
+    return a != NULL && a->waiting_bytes != 0 &&
+           (3 * a->medium_bytes > account_free(a) ||
+            (is_follower && a->forwarded_max != 0 && 2 * a->waiting_bytes > a->forwarded_max));
+}
 /* The last resort, for work that may use the margin above the account's limit. True if `bytes` more keep the process
  * within `most` bytes, after taking back all that can be. 0 means no bound. Otherwise that counts as a refusal. */
 bool account_reserve_below(struct account *account, uint64_t bytes, uint64_t most);

@@ -84,7 +84,8 @@ bool budget_may_forward(const struct exec_request *request, const struct store_r
 bool exec_session_must_pause(const struct exec_session *s, bool is_paused)
 {
     return s->budget_bytes > 0 &&
-           (exceeds(s->executor, s->share->bytes << is_paused) || admission_is_congested(s->executor));
+           (exceeds(s->executor, s->share->bytes << is_paused) || admission_is_congested(s->executor) ||
+            account_holds_many_requests(s->executor->config.account, !s->executor->scheduler.leads));
 }
 
 bool exec_user_is_over_budget(const struct executor *ex, struct exec_user user)

@@ -424,20 +424,17 @@ static uint64_t clients_left(const struct node_memory *m)
     return left < planned ? max_u64(left, m->budget.bytes / 16) : planned;
 }
 
-void node_memory_enforce(struct node_memory *m)
+static void limit_clients(void *ctx)
 {
+    struct node_memory *m = ctx;
     struct config *c = node_config(m->node);
     const uint64_t most = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
     const uint64_t left = clients_left(m);
 
-    set_default(m);
-    limit_groups(m);
     c->maxmemory_clients_safe = left < most ? left : most;
     /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
     const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
-    /* A node that can't swap must be able to read an entry's frame, or it would never make room for the entry. */
-    const uint64_t frame = m->members.own.lacks_swap ? min_u64(m->account.write_max, c->entry_bytes_max) : 0;
-    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others + frame);
+    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     const uint64_t beside = node_buffers_left_for_clients(m);
     if (beside != 0) {
@@ -446,6 +443,13 @@ void node_memory_enforce(struct node_memory *m)
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
     }
+}
+
+void node_memory_enforce(struct node_memory *m)
+{
+    set_default(m);
+    limit_groups(m);
+    limit_clients(m);
 }
 
 static void renew_bounds(struct node_memory *m)
@@ -536,6 +540,7 @@ static void note_claims(struct node_memory *m)
 void node_memory_start(struct node_memory *m)
 {
     node_buffers_start(m);
+    m->account.requests_grew = limit_clients;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 

@@ -17,9 +17,11 @@
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/util/channels.h"
+#include "consensus/entries/declined.h"
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 #include "consensus/repair/damage.h"
+#include "net/scan/frame.h"
 
 /* The link to a removed node stays up for this long. The node passes its clients' commands on for a shorter time, so
  * all of them are answered. */
@@ -436,6 +438,16 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
            deliver_frame(&l->config, peer_id, connection, (struct iovec){(void *)(uintptr_t)frame, len});
 }
 
+/* Only entries may be lost on a link that stays up: the leader sends them again. */
+static bool skipped_cb(void *ctx, uint64_t peer_id, const void *head, size_t len)
+{
+    struct node_links *l = ctx;
+
+    return !group_is_retired(l->config.group) && counts(l, peer_id) &&
+           replica_frame_skipped(group_replica(l->config.group), peer_id,
+                                 (struct iovec){(void *)(uintptr_t)head, FRAME_SKIPPED_BYTES}, len);
+}
+
 static void arriving_cb(void *ctx, uint64_t peer_id)
 {
     struct node_links *l = ctx;
@@ -591,6 +603,7 @@ static struct peers *open_peers(struct node_links *l, bool is_lookout)
                                     .query = l->config.query != NULL && !is_lookout ? query_cb : NULL,
                                     .frame = frame_cb,
                                     .arriving = arriving_cb,
+                                    .skipped = skipped_cb,
                                     .busy = l->config.links_of != NULL ? busy_cb : NULL,
                                     .state = state_cb,
                                     .refused = refused_cb,
