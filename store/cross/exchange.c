@@ -222,7 +222,8 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
 void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec report)
 {
     struct exchange_report r;
-    if (!exchange_read_report(report, &r) || r.request > s->state.request) {
+    /* A participant whose replies overflow drops those of the earlier requests too, so these can't be run here. */
+    if (!exchange_read_report(report, &r) || (r.request > s->state.request && r.kind != STORE_FAILURE_LATER)) {
         r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->state.request};
     }
     if (r.kind != STORE_FAILURE_NONE) {

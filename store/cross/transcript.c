@@ -128,7 +128,9 @@ bool transcript_reply(struct store_scripts *s, unsigned shard, const struct oper
     }
     if (found.iov_len == 0 && !part->differs) {
         exchange_take_failure(s, shard, part->reply);
-        speculation_fail(s, STORE_FAILURE_BROKEN); /* a report that names no failure is missing a reply */
+        if (s->failure.kind == STORE_FAILURE_NONE) {
+            speculation_fail(s, STORE_FAILURE_BROKEN); /* a report that names no failure is missing a reply */
+        }
     }
     return !part->differs;
 }
