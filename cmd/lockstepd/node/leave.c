@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/node/leave.h"
 
 #include "cmd/lockstepd/node/shards/shards.h"
+#include "consensus/election/votes.h"
 
 /* Commands under way get at least this long to end, also with a short election timeout. */
 #define LEAVE_DRAIN_MS 1000u
@@ -83,6 +84,8 @@ static bool is_quiet(struct leave *l, uint64_t now_ms)
         executor_stats(executor, &stats);
         commands += stats.forwarded_in + stats.commands;
         outstanding += executor_outstanding(executor);
+        /* While term and vote are being written, the stop could not be recorded, and would count as a crash. */
+        outstanding += replica_votes_file_changes(group_replica(node_group(l->node, i)));
     }
     const bool was_busy = l->shards_are_busy; /* if so, replies may still be unwritten */
     l->shards_are_busy = shards_are_busy(node_shards(l->node));
