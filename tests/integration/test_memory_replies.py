@@ -184,7 +184,8 @@ def the_clients_that_one_loop_iteration_evicts_do_not_add_up_with_threads() -> N
 @test
 def pipelines_of_medium_writes_wait_instead_of_being_refused() -> None:
     commands = [("SET", f"key:{i}", b"v" * 50000) for i in range(300)]
-    with full_nodes([128] * 3, wrapper=f"ulimit -v {506 * 1024};") as nodes, concurrent.futures.ThreadPoolExecutor(4) as pool:
+    no_swap = f"ulimit -v {506 * 1024};"
+    with full_nodes([128] * 3, wrapper=no_swap) as nodes, concurrent.futures.ThreadPoolExecutor(4) as pool:
         for node in nodes[:2]:
             def load_all(_: int, node: Node = node) -> set[str]:
                 with node.client(TIMEOUT_S) as client:

@@ -20,7 +20,7 @@ struct hnsw_config {
 /* Returns a new graph, or NULL if memory is exhausted. */
 struct hnsw *hnsw_new(const struct hnsw_config *config);
 void hnsw_free(struct hnsw *hnsw);
-enum hnsw_result {
+enum hnsw_result : uint8_t {
     HNSW_PUT,
     HNSW_LEFT_OUT, /* the graph has this vector several times already */
     HNSW_FAILED    /* out of memory, and the graph can only be freed */

@@ -1,5 +1,7 @@
 #include "cmd/lockstepd/node/limits/traffic.h"
 
+#include <assert.h>
+
 #include "base/number.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/util/account.h"
@@ -29,6 +31,7 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, 
     struct account *a = c->account;
     struct replica_info info;
 
+    assert(n_groups > 0);
     replica_info(group_replica(node_first_group(node)), &info);
     a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
     /* Entries stay in the logs, and may reach a follower that lags after the leaders have spread. */
