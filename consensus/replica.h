@@ -195,13 +195,20 @@ enum replica_founding {
     REPLICA_ABSTAINS /* it neither campaigns nor votes, since it may have lost entries and votes that others remember */
 };
 
+/* How things stand when entries arrive at a follower. */
+enum replica_arrival {
+    REPLICA_UNCOMMITTED,
+    REPLICA_COMMITTED,
+    REPLICA_COMMITTED_AHEAD /* and earlier entries are not applied yet, so the dataset may be about to grow */
+};
+
 /* Flow control that the replicas of one process share (entries/window.h). Starts as zeros. */
 struct replica_windows {
     /* public */
     uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
     /* False if a follower has no memory to store so many bytes of entries, or to apply this unchecked one
      * (entries/declined.h). Optional. */
-    bool (*can_store)(void *ctx, uint64_t bytes, bool is_committed);
+    bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
     bool (*can_apply)(void *ctx, const void *data, size_t len);
     void *ctx;
     /* private */

@@ -404,7 +404,7 @@ static bool accepted_receive(struct accepted *in, const char *bytes, size_t len)
 static void accepted_report_arriving(struct accepted *in)
 {
     const struct peers_config *config = &in->peers->config;
-    if (in->state != ACCEPTED_UP || frame_reader_held(&in->reader) < LARGE_BYTES || config->arriving == NULL ||
+    if (in->state != ACCEPTED_UP || !frame_reader_has_part(&in->reader, LARGE_BYTES) || config->arriving == NULL ||
         in->heard_ms < in->told_ms + ARRIVING_MS) {
         return;
     }
@@ -428,6 +428,14 @@ static void accepted_read_cb(uv_stream_t *stream, ssize_t nread, const uv_buf_t 
         return;
     }
     accepted_frames(in);
+    while (in->tls.has_more && in->state != ACCEPTED_CLOSING) {
+        const char *why = peer_tls_resume(&in->tls, &in->reader);
+        if (why != NULL) {
+            accepted_end(in, why);
+            return;
+        }
+        accepted_frames(in);
+    }
     accepted_report_arriving(in);
 }
 

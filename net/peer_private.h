@@ -89,12 +89,15 @@ void accepted_close(struct peers *peers, uint64_t id);
 struct peer_tls {
     struct tls *tls; /* NULL without TLS, or until the first bytes arrive */
     bool ready;      /* the handshake is complete */
+    bool has_more;   /* decryption has stopped at the end of a large frame: take that, and call peer_tls_resume */
 };
 
 /* Handle encrypted bytes: continue with the handshake, or decrypt them to the reader. Returns NULL, or why the
  * connection must end. */
 const char *peer_tls_receive(struct peer_tls *tls, uv_tcp_t *tcp, struct frame_reader *reader, const char *bytes,
                              size_t len);
+/* Call while `has_more`, before the received bytes are overwritten. Returns as peer_tls_receive. */
+const char *peer_tls_resume(struct peer_tls *t, struct frame_reader *reader);
 /* Write a small frame at once, with or without TLS. Returns 0, or a libuv error: UV_EAGAIN if the socket does not take
  * all of it. */
 int peer_tls_put(struct peer_tls *tls, uv_tcp_t *tcp, char *frame, size_t len);

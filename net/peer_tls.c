@@ -4,11 +4,16 @@
 
 #define RECORD_BYTES (16u * 1024)
 
-static const char *decrypt(struct tls *tls, struct frame_reader *reader)
+const char *peer_tls_resume(struct peer_tls *t, struct frame_reader *reader)
 {
+    struct tls *tls = t->tls;
     for (;;) {
         char *space;
         size_t room, len = 0;
+        t->has_more = frame_reader_is_full(reader);
+        if (t->has_more) {
+            return NULL;
+        }
         if (frame_reader_space(reader, RECORD_BYTES, &space, &room) != FRAME_OK) {
             return "out of memory";
         }
@@ -36,7 +41,7 @@ const char *peer_tls_receive(struct peer_tls *t, uv_tcp_t *tcp, struct frame_rea
         why = status == TLS_FAILED ? tls_error(t->tls) : status == TLS_END ? "closed by the peer" : NULL;
     }
     if (t->ready) {
-        why = decrypt(t->tls, reader);
+        why = peer_tls_resume(t, reader);
     }
     tls_stream_try(t->tls, (uv_stream_t *)tcp);
     return why;

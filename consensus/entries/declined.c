@@ -13,8 +13,11 @@ static bool note(struct replica *r, uint64_t index, bool is_taken)
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed)
 {
     const struct replica_windows *w = r->config.windows;
+    const enum replica_arrival arrival = !is_committed                ? REPLICA_UNCOMMITTED
+                                         : r->apply.index + 1 < index ? REPLICA_COMMITTED_AHEAD
+                                                                      : REPLICA_COMMITTED;
 
-    return w == NULL || w->can_store == NULL || note(r, index, w->can_store(w->ctx, bytes, is_committed));
+    return w == NULL || w->can_store == NULL || note(r, index, w->can_store(w->ctx, bytes, arrival));
 }
 
 bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len)

@@ -172,6 +172,11 @@ enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char *
     return FRAME_OK;
 }
 
+bool frame_reader_is_full(const struct frame_reader *r)
+{
+    return r->end >= SKIPPED_BYTES_MIN && r->end == r->capacity && r->start == 0 && !r->skips && frame_missing(r) == 0;
+}
+
 void frame_reader_fed(struct frame_reader *r, size_t len)
 {
     assert(len <= r->capacity - r->end);

@@ -74,6 +74,13 @@ static inline size_t frame_reader_held(const struct frame_reader *reader)
 {
     return reader->end - reader->start;
 }
+/* True if a large frame is whole and fills the buffer. More space would double that, so take the frame first. */
+bool frame_reader_is_full(const struct frame_reader *reader);
+/* True if part of a frame has arrived, with at least `bytes`. */
+static inline bool frame_reader_has_part(const struct frame_reader *reader, size_t bytes)
+{
+    return reader->skips || frame_reader_held(reader) >= bytes;
+}
 /* Get the next whole frame, and verify its checksum. The payload is 8-byte aligned, and borrowed until the next call of
  * frame_reader_next or frame_reader_space. FRAME_SKIPPED gives a frame for which there was no memory: `*len` is its
  * length, but the payload has only FRAME_SKIPPED_BYTES, and is not verified. After any other status but FRAME_OK and

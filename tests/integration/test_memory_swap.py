@@ -194,6 +194,22 @@ def a_follower_that_can_no_longer_swap_gets_a_snapshot_instead_of_long_effects()
 
 
 @test
+def a_follower_that_returns_smaller_stores_no_large_entry_before_its_data_is_back() -> None:
+    need_real_sizes()
+    with memory_cgroups([2048, 2048, 128]) as before, memory_cgroups([2048, 2048, 88], "smaller") as after:
+        cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), before)
+        with filled(cluster, 128, "z") as (leader, _, small):
+            await_catching_up(small, leader)
+            small.stop()
+            leader.call("SET", "large", LARGEST[:15 * MIB])
+            leader.call("DEL", "large")
+            limited(cluster, f"ulimit -v {420 * 1024}; {after}")
+            small.start().wait_up()
+            await_catching_up(small, leader)
+            wait_log(small, "this node can't swap it")
+
+
+@test
 def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() -> None:
     need_real_sizes()
     with memory_cgroups([128] * 3) as wrapper, contextlib.ExitStack() as stack:

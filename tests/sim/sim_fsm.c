@@ -245,11 +245,11 @@ static void watch(struct sim_node *node, const struct replica_config *config)
     executor_set_time_slice_us(group->executor, 0);
 }
 
-static bool can_store_cb(void *ctx, uint64_t bytes, bool is_committed)
+static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival)
 {
     const struct sim_node *node = ctx;
 
-    (void)is_committed;
+    (void)arrival;
     return node->declines_to_store == 0 || bytes < node->declines_to_store;
 }
 

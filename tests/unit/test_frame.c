@@ -97,6 +97,7 @@ START_TEST(a_frame_without_memory_is_skipped_and_the_next_is_whole)
         memcpy(space, wire + at, len);
         frame_reader_fed(&reader, len);
         at += len;
+        ck_assert(!frame_reader_is_full(&reader));
         while ((turn % 2 == 0 || at == all) &&
                (status = frame_reader_next(&reader, &kind, &payload, &len)) != FRAME_AGAIN) {
             ck_assert_int_eq(status, n_frames == 0 ? FRAME_SKIPPED : FRAME_OK);
@@ -106,6 +107,29 @@ START_TEST(a_frame_without_memory_is_skipped_and_the_next_is_whole)
         }
     }
     ck_assert_uint_eq(n_frames, 2);
+    frame_reader_fini(&reader);
+}
+END_TEST
+
+START_TEST(a_whole_large_frame_fills_the_reader_until_it_is_taken)
+{
+    static char large[1024 * 1024], wire[FRAME_HEADER_BYTES + sizeof large];
+    struct frame_reader reader;
+    enum frame_kind kind;
+    const void *payload;
+    size_t len;
+    frame_write(wire, FRAME_DATA, &(struct iovec){large, sizeof large}, 1, sizeof large);
+    frame_reader_init(&reader, UINT32_MAX);
+    for (size_t at = 0; at < sizeof wire; at += len) {
+        char *space;
+        ck_assert(!frame_reader_is_full(&reader));
+        ck_assert_int_eq(frame_reader_space(&reader, 4096, &space, &len), FRAME_OK);
+        memcpy(space, wire + at, len);
+        frame_reader_fed(&reader, len);
+    }
+    ck_assert(frame_reader_is_full(&reader));
+    ck_assert_int_eq(frame_reader_next(&reader, &kind, &payload, &len), FRAME_OK);
+    ck_assert(!frame_reader_is_full(&reader));
     frame_reader_fini(&reader);
 }
 END_TEST
@@ -132,6 +156,7 @@ int main(void)
     tcase_add_test(tcase, an_announced_frame_costs_nothing_before_bytes_arrive);
     tcase_add_test(tcase, the_wire_format_is_pinned);
     tcase_add_loop_test(tcase, a_frame_without_memory_is_skipped_and_the_next_is_whole, 1, 8);
+    tcase_add_test(tcase, a_whole_large_frame_fills_the_reader_until_it_is_taken);
     suite_add_tcase(suite, tcase);
 
     return suite_run(suite);

@@ -83,16 +83,23 @@ static bool takes_entry(struct node_memory *m, uint64_t bytes, uint64_t needed, 
 
 /* Leaders may have taken an entry while this node could swap, or before it joined, and they don't know what its clients
  * hold. The frame is one copy, and in memory already. The data usually takes its place, which the node counts on only
- * if a commit may depend on it. */
-static bool can_store_cb(void *ctx, uint64_t bytes, bool is_committed)
+ * if a commit may depend on it. An entry that is stored can't be declined any more, so a node that is still catching up
+ * assumes that its data will reach the bound. */
+static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival)
 {
     struct node_memory *m = ctx;
-    const uint64_t copies = TRAFFIC_COPIES - (is_committed ? 1 : 2);
 
-    if (bytes < SWAPPABLE_BYTES_MIN || takes_entry(m, bytes, copies * bytes, traffic_ceiling(&m->account))) {
+    if (bytes < SWAPPABLE_BYTES_MIN) {
         return true;
     }
-    m->buffers.blocks_commit = !is_committed;
+    const uint64_t copies = TRAFFIC_COPIES - (arrival == REPLICA_UNCOMMITTED ? 2 : 1);
+    const uint64_t growth = arrival == REPLICA_COMMITTED_AHEAD
+                                ? saturating_sub(m->members.own.bytes * m->budget.n_groups, m->held_bytes)
+                                : 0;
+    if (takes_entry(m, bytes, copies * bytes + growth, traffic_ceiling(&m->account))) {
+        return true;
+    }
+    m->buffers.blocks_commit = arrival == REPLICA_UNCOMMITTED;
     return false;
 }
 
