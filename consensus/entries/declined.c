@@ -16,8 +16,10 @@ bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool i
     const enum replica_arrival arrival = !is_committed                ? REPLICA_UNCOMMITTED
                                          : r->apply.index + 1 < index ? REPLICA_COMMITTED_AHEAD
                                                                       : REPLICA_COMMITTED;
+    const bool is_taken = w == NULL || w->can_store == NULL || w->can_store(w->ctx, bytes, arrival);
 
-    return w == NULL || w->can_store == NULL || note(r, index, w->can_store(w->ctx, bytes, arrival));
+    /* An entry that came too early may still fit, so it is no reason for a snapshot yet. */
+    return (is_taken || arrival != REPLICA_COMMITTED_AHEAD) && note(r, index, is_taken);
 }
 
 bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len)

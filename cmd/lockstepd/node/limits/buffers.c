@@ -60,14 +60,22 @@ static bool has_capacity_cb(void *ctx, uint64_t bytes)
 
 /* --- Entries that can't be swapped -------------------------------------------------------------------------------- */
 
-/* True if `needed` more bytes keep the process within `most`, or if the copies of the entry can be swapped. */
-static bool takes_entry(struct node_memory *m, uint64_t bytes, uint64_t needed, uint64_t most)
+/* Returns NULL if `needed` more bytes keep the process within `most`, or if the copies of the entry can be swapped.
+ * Otherwise it returns why they can't. */
+static const char *why_declined(struct node_memory *m, uint64_t bytes, uint64_t needed, uint64_t most)
 {
-    struct node_buffers *b = &m->buffers;
     const bool fits = m->account.fatal_bytes == 0 || used_bytes(m) + needed <= most;
     const char *why = fits ? NULL : why_not_swapped(m, TRAFFIC_COPIES * bytes);
 
-    if (why == NULL || account_reserve_below(&m->account, needed, most)) {
+    return why == NULL || account_reserve_below(&m->account, needed, most) ? NULL : why;
+}
+
+/* Records the result of why_declined. Returns true if the entry is taken. */
+static bool note_entry(struct node_memory *m, uint64_t bytes, const char *why, bool blocks_commit)
+{
+    struct node_buffers *b = &m->buffers;
+
+    if (why == NULL) {
         b->declined_bytes = bytes < b->declined_bytes ? b->declined_bytes : 0;
         return true;
     }
@@ -77,14 +85,14 @@ static bool takes_entry(struct node_memory *m, uint64_t bytes, uint64_t needed, 
     }
     b->declined_bytes = bytes;
     b->declined_until_ms = b->now_ms + DECLINED_MS;
-    b->blocks_commit = false;
+    b->blocks_commit = blocks_commit;
     return false;
 }
 
 /* Leaders may have taken an entry while this node could swap, or before it joined, and they don't know what its clients
  * hold. The frame is one copy, and in memory already. The data usually takes its place, which the node counts on only
- * if a commit may depend on it. An entry that is stored can't be declined any more, so a node that is still catching up
- * assumes that its data will reach the bound. */
+ * if a commit may depend on it. An entry that is stored can't be declined any more. So until the node has applied the
+ * earlier ones, it takes only an entry that would fit beside the most data. */
 static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival)
 {
     struct node_memory *m = ctx;
@@ -92,15 +100,13 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
     if (bytes < SWAPPABLE_BYTES_MIN) {
         return true;
     }
-    const uint64_t copies = TRAFFIC_COPIES - (arrival == REPLICA_UNCOMMITTED ? 2 : 1);
-    const uint64_t growth = arrival == REPLICA_COMMITTED_AHEAD
-                                ? saturating_sub(m->members.own.bytes * m->budget.n_groups, m->held_bytes)
-                                : 0;
-    if (takes_entry(m, bytes, copies * bytes + growth, traffic_ceiling(&m->account))) {
-        return true;
+    const uint64_t needed = (TRAFFIC_COPIES - (arrival == REPLICA_UNCOMMITTED ? 2 : 1)) * bytes;
+    const uint64_t most = traffic_ceiling(&m->account);
+    if (arrival == REPLICA_COMMITTED_AHEAD) {
+        const uint64_t growth = saturating_sub(m->members.own.bytes * m->budget.n_groups, m->held_bytes);
+        return why_declined(m, bytes, needed + growth, most) == NULL;
     }
-    m->buffers.blocks_commit = arrival == REPLICA_UNCOMMITTED;
-    return false;
+    return note_entry(m, bytes, why_declined(m, bytes, needed, most), arrival == REPLICA_UNCOMMITTED);
 }
 
 /* The parts of an entry are small, but they are joined in memory. They stay there while a snapshot is fetched instead,
@@ -110,7 +116,8 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
     struct node_memory *m = ctx;
     const uint64_t bytes = store_join_bytes(data, len);
 
-    return bytes < SWAPPABLE_BYTES_MIN || takes_entry(m, bytes, bytes, m->account.limit_bytes);
+    return bytes < SWAPPABLE_BYTES_MIN ||
+           note_entry(m, bytes, why_declined(m, bytes, bytes, m->account.limit_bytes), false);
 }
 
 uint64_t node_buffers_left_for_clients(const struct node_memory *m)
