@@ -537,15 +537,10 @@ static void note_claims(struct node_memory *m)
     }
 }
 
-static void set_fatal(struct node_memory *m)
-{
-    m->account.fatal_bytes = is_overruled(m) ? 0 : m->budget.bytes;
-}
-
 void node_memory_start(struct node_memory *m)
 {
     node_buffers_start(m);
-    set_fatal(m); /* entries may arrive before the first tick */
+    m->account.fatal_bytes = m->budget.bytes; /* entries may arrive before the first tick */
     m->account.requests_grew = limit_clients;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
@@ -579,7 +574,7 @@ static void limit_traffic(struct node_memory *m)
     const bool is_hard = !is_overruled(m);
     const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
 
-    set_fatal(m);
+    m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
     traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, node_memory_calm(m)), least) : INT64_MAX,
                   max_u64(m->least.peak_free, least), !m->least.lacks_swap);
 }
