@@ -206,3 +206,13 @@ def a_batch_across_shards_is_split_if_its_replies_exceed_a_frame() -> None:
         node.resume()
         expect_equal({skip_reply(client) for client in clients for _ in range(n_replies)}, {"ok"}, "the replies")
         expect_equal(node.call("GET", THERE + "count"), b"10", "the executed increments")
+
+
+@test
+def the_events_of_the_change_feed_do_not_add_up() -> None:
+    """Each copy is small in the log, and its event has the whole value."""
+    with full_nodes([96], ["--feed", "yes"]) as nodes:
+        nodes[0].call("SET", "value", b"v" * 65000)
+        for _ in range(3):
+            copies = transaction(*[("COPY", "value", "copy", "REPLACE")] * 4000)
+            expect_equal(expect_survived(nodes, nodes[0], copies), "ok", "the reply")

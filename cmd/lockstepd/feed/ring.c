@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/refusable.h"
 #include "cmd/lockstepd/feed/ring_file.h"
 #include "cmd/lockstepd/util/disk_work.h"
 
@@ -192,7 +193,8 @@ void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *eve
     struct block *block = calloc(1, sizeof *block);
 
     assert(end >= ring->end);
-    if (block == NULL || events->failed || ring->waiting > WAITING_BYTES_MAX) {
+    if (block == NULL || events->failed || ring->waiting > WAITING_BYTES_MAX ||
+        !refusable_admits(ring->waiting, events->len)) {
         free(block);
         ring->end = end;
         give_up(ring, events->failed ? "out of memory" : "the disk is too slow: older changes are lost", 0);
