@@ -193,11 +193,11 @@ void feed_ring_add(struct feed_ring *ring, uint64_t end, struct resp_buffer *eve
     struct block *block = calloc(1, sizeof *block);
 
     assert(end >= ring->end);
-    if (block == NULL || events->failed || ring->waiting > WAITING_BYTES_MAX ||
-        !refusable_admits(ring->waiting, events->len)) {
+    const bool lacks_memory = block == NULL || events->failed || !refusable_admits(ring->waiting, events->len);
+    if (lacks_memory || ring->waiting > WAITING_BYTES_MAX) {
         free(block);
         ring->end = end;
-        give_up(ring, events->failed ? "out of memory" : "the disk is too slow: older changes are lost", 0);
+        give_up(ring, lacks_memory ? "out of memory" : "the disk is too slow: older changes are lost", 0);
         resp_buffer_fini(events);
         resp_buffer_init(events);
         return;
