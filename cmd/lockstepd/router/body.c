@@ -2,6 +2,18 @@
 #include "base/swappable.h"
 #include "cmd/lockstepd/router/internal.h"
 
+/* The writes of a client that was evicted stay, so maxmemory-clients does not bound the sum of all bodies. A large one
+ * is swapped instead. Each is copied again to its tunnel. */
+static bool has_memory(struct router *router, size_t len)
+{
+    if (len >= SWAPPABLE_BYTES_MIN) {
+        return true;
+    }
+    const bool has = refusable_admits(router->copied_bytes, 2 * len);
+    router->copied_bytes = has ? (router->copied_bytes + 2 * len) % REFUSABLE_BYTES_MIN : router->copied_bytes;
+    return has;
+}
+
 const char *routed_copy_body(struct routed *r, const struct store_request *in)
 {
     struct forward_head *head = &r->input.head;
@@ -13,7 +25,7 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
     if (len == 0 || len > FORWARD_MESSAGE_BYTES_MAX) {
         return ERROR_TOO_BIG;
     }
-    r->body = swappable_malloc(len);
+    r->body = has_memory(r->queue->router, len) ? swappable_malloc(len) : NULL;
     if (r->body == NULL) {
         return ERROR_NO_MEMORY;
     }
