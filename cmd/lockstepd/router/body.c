@@ -2,16 +2,23 @@
 #include "base/swappable.h"
 #include "cmd/lockstepd/router/internal.h"
 
-/* The writes of a client that was evicted stay, so maxmemory-clients does not bound the sum of all bodies. A large one
- * is swapped instead. Each is copied again to its tunnel. */
-static bool has_memory(struct router *router, size_t len)
+/* The sum of the bodies that are too small to be swapped. It is not the router's, since a closed queue may outlive
+ * that. */
+static size_t held_bytes;
+
+static size_t held_part(size_t len)
 {
-    if (len >= SWAPPABLE_BYTES_MIN) {
-        return true;
-    }
-    const bool has = refusable_admits(router->copied_bytes, 2 * len);
-    router->copied_bytes = has ? (router->copied_bytes + 2 * len) % REFUSABLE_BYTES_MIN : router->copied_bytes;
-    return has;
+    return len < SWAPPABLE_BYTES_MIN ? len : 0;
+}
+
+/* The writes of a client that was evicted stay, so maxmemory-clients does not bound the sum of all bodies. They leave
+ * as much memory free as they hold, since each is copied again to its tunnel. */
+static bool has_memory(size_t len)
+{
+    const size_t after = held_bytes + held_part(len);
+    const bool asks = after / REFUSABLE_BYTES_MIN > held_bytes / REFUSABLE_BYTES_MIN && heap_has_capacity != NULL;
+
+    return !asks || heap_has_capacity(after);
 }
 
 const char *routed_copy_body(struct routed *r, const struct store_request *in)
@@ -25,7 +32,7 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
     if (len == 0 || len > FORWARD_MESSAGE_BYTES_MAX) {
         return ERROR_TOO_BIG;
     }
-    r->body = has_memory(r->queue->router, len) ? swappable_malloc(len) : NULL;
+    r->body = has_memory(len) ? swappable_malloc(len) : NULL;
     if (r->body == NULL) {
         return ERROR_NO_MEMORY;
     }
@@ -37,6 +44,7 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
         store_request_write(r->body, in, len);
     }
     r->queue->request_bytes += sizeof *head + len;
+    held_bytes += held_part(len);
     return NULL;
 }
 
@@ -44,6 +52,7 @@ void routed_drop_body(struct routed *r)
 {
     if (r->body != NULL) {
         r->queue->request_bytes -= sizeof r->input.head + r->input.head.len;
+        held_bytes -= held_part(r->input.head.len);
         free(r->body);
         r->body = NULL;
     }

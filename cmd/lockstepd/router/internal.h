@@ -60,7 +60,6 @@ struct router {
     struct routed *reserved;
     struct store_request_reader reader;
     bool is_sharded, is_leaving, has_left;
-    size_t copied_bytes; /* since the memory was last checked (body.c) */
 };
 
 enum routed_state { ROUTED_QUEUED, ROUTED_SENT, ROUTED_IN_DOUBT, ROUTED_DONE };
