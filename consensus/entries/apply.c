@@ -167,6 +167,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
 
 static void apply_from_disk(struct replica *r)
 {
+    assert(r->apply.entries != NULL);
     r->apply.n_entries--;
     (void)apply_one(r, r->apply.entries++, NULL);
 }

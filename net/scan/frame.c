@@ -122,6 +122,7 @@ static void reader_compact(struct frame_reader *r)
 /* Discards what has arrived of a frame that is being skipped. */
 static void reader_skip(struct frame_reader *r)
 {
+    assert(r->data != NULL);
     char *rest = r->data + r->start + SKIPPED_WIRE_BYTES;
     const size_t held = r->end - r->start - SKIPPED_WIRE_BYTES, gone = held < r->to_skip ? held : r->to_skip;
     memmove(rest, rest + gone, held - gone);

@@ -182,6 +182,7 @@ static void execute_idmp_read(struct store_call *call)
     call->reply = &record.reply;
     call->command = store_command_as_read(call->command, call->argv, call->argc);
     call_execute(call);
+    call->reply = to;
     idmp_read_end(call->store, &record, to);
 }
 
@@ -213,9 +214,11 @@ static bool is_retryable_error(const struct store_call *call, const struct idmp_
 static void run_idmp(struct store_call *call, const struct idmp_record *receipt)
 {
     struct idmp_writer writer;
-    idmp_writer_begin(&writer, call->store, call->reply);
+    struct store_reply *to = call->reply;
+    idmp_writer_begin(&writer, call->store, to);
     call->reply = &writer.tee.reply;
     execute_idmp(call);
+    call->reply = to;
     idmp_writer_end(&writer, is_retryable_error(call, &writer) ? NULL : receipt);
 }
 
