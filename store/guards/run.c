@@ -177,13 +177,14 @@ void idmp_read_end(struct store *store, struct reply_record *record, struct stor
 static void execute_idmp_read(struct store_call *call)
 {
     struct store_reply *to = call->reply;
+    struct store *store = call->store;
     struct reply_record record;
-    idmp_read_begin(call->store, &record);
+    idmp_read_begin(store, &record);
     call->reply = &record.reply;
     call->command = store_command_as_read(call->command, call->argv, call->argc);
     call_execute(call);
     call->reply = to;
-    idmp_read_end(call->store, &record, to);
+    idmp_read_end(store, &record, to);
 }
 
 static void execute_idmp(struct store_call *call)
