@@ -219,8 +219,11 @@ bool replica_apply_is_due(const struct replica *r)
 static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);
-    const bool waits = (r->apply.busy && r->apply.data != NULL) || r->apply.reading || replica_apply_is_due(r) ||
-                       replica_apply_is_paused(r) || replica_declined_waits(r);
+    /* An unfinished entry needs nothing of the tail if it was copied, or read from disk. */
+    const bool runs_apart =
+        r->apply.busy && (r->apply.data != NULL || r->apply.entry.index < log_tail_first(&r->log.tail));
+    const bool waits = runs_apart || r->apply.reading || replica_apply_is_due(r) || replica_apply_is_paused(r) ||
+                       replica_declined_waits(r);
     const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
 
     log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);
