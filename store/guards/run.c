@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "base/refusable.h"
 #include "store/commands/call.h"
 #include "store/guards/guarded.h"
 #include "store/keyspace/plain.h"
@@ -149,6 +150,8 @@ static bool changes_nothing(const struct store_call *call)
 {
     return guard_changes_nothing(call->command, call->argv, call->argc);
 }
+
+static_assert(2 * IDMP_RECORD_REPLY_MAX < REFUSABLE_BYTES_MIN, "a refusal of the record would end the node");
 
 void idmp_read_begin(struct store *store, struct reply_record *record)
 {
