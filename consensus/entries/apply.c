@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "base/swappable.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
@@ -214,19 +215,31 @@ bool replica_apply_is_due(const struct replica *r)
     return r->apply.index < r->exposure.index && !next_waits(r);
 }
 
-/* Free the in-memory entries that are applied and durable. While applying is stopped, durable is enough, since they can
- * be read from disk later; but not on a leader, whose proposals are in memory. */
+/* True if the state machine works on an entry whose bytes belong to the tail: keep_data had no memory for a copy. */
+static bool borrows_from_tail(const struct replica *r)
+{
+    return r->apply.busy && r->apply.data == NULL && r->apply.entry.index >= log_tail_first(&r->log.tail);
+}
+
+/* Free the in-memory entries that are applied and durable. If applying lags, durable is enough, since they can be read
+ * from disk later; but not on a leader, whose proposals are in memory. */
 static void trim(struct replica *r)
 {
-    const uint64_t durable = wal_durable(r->log.wal);
-    /* An unfinished entry needs nothing of the tail if it was copied, or read from disk. */
-    const bool runs_apart =
-        r->apply.busy && (r->apply.data != NULL || r->apply.entry.index < log_tail_first(&r->log.tail));
-    const bool waits = runs_apart || r->apply.reading || replica_apply_is_due(r) || replica_apply_is_paused(r) ||
-                       replica_declined_waits(r);
-    const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
+    struct log_tail *tail = &r->log.tail;
+    const uint64_t durable = wal_durable(r->log.wal), bytes_max = r->config.tail_bytes_max;
 
-    log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);
+    log_tail_trim(tail, bytes_max, min_u64(durable, r->apply.index));
+    if (r->apply.index >= durable || borrows_from_tail(r) || (replica_leads(r) && !replica_awaits_snapshot(r))) {
+        return;
+    }
+    if (r->apply.index < r->exposure.index || next_waits(r)) {
+        log_tail_trim(tail, bytes_max, durable);
+    } else {
+        /* The entries wait for their commit, which usually comes soon. So keep what a leader may have in flight:
+         * inflight_bytes_max, or one larger entry. More arrives if a new leader needs this lagging node for its first
+         * commit. */
+        log_tail_trim(tail, bytes_max + r->config.inflight_bytes_max, min_u64(durable, wal_last(r->log.wal) - 1));
+    }
 }
 
 bool replica_apply_begins(const struct replica *r)
