@@ -1,5 +1,6 @@
 /* A node whose disk hangs goes on in memory, but promises nothing that is not durable. */
 #include "consensus/wal/slots.h"
+#include "tests/sim/groups/process.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_file.h"
 
@@ -109,9 +110,33 @@ static void hung_term(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+static bool is_down(struct sim_cluster *cluster, void *node)
+{
+    return cluster->nodes[*(const unsigned *)node].state == SIM_NODE_DOWN;
+}
+
+/* A node can't record a clean stop while it writes its term, so it waits for that write. */
+static void hung_stop(struct sim_cluster *cluster)
+{
+    unsigned hung = step_follower(cluster);
+    struct sim_node *node = &cluster->nodes[hung];
+
+    sim_workload_stop(&cluster->workload);
+    node->disk.holds_write = state_writes_cb;
+    change_leader(cluster, hung);
+    node->group->process->leaving = PROCESS_MUST_LEAVE; /* as SIGTERM does */
+    sim_cluster_run(cluster, 500 * MS);
+    step_require(cluster, node->state == SIM_NODE_UP, "the stop waits for the write of the term");
+    node->disk.holds_write = NULL;
+    sim_cluster_expect(cluster, is_down, &hung, 200 * MS, "liveness", "the node stops once its term is durable");
+    sim_node_start(node);
+    sim_workload_start(&cluster->workload);
+}
+
 const struct sim_scenario sim_scenarios_hung_disks[] = {
     {"hung-follower", "a follower's disk hangs through a change of leader, and comes back", 3, 0, hung_follower},
     {"hung-vote", "a vote that is not durable elects nobody", 3, 0, hung_vote},
     {"hung-term", "a node crashes while it can't store its new term", 3, 0, hung_term},
+    {"hung-stop", "a node is told to stop while it can't store its new term", 3, 0, hung_stop},
     {0},
 };
