@@ -175,7 +175,7 @@ void conn_output_uncount(struct conn *conn);
 /* Free the output. Call this only after the transport has left its loop. */
 void conn_output_fini(struct conn *conn);
 /* Like conn_count, for the middle of an iteration. Does nothing if counting can wait until the iteration's end. */
-void conn_count_early(struct conn *conn);
+void conn_count_early(struct conn *conn, size_t input_bytes);
 
 /* --- The beginning (conn_handshake.c) and the end (conn_linger.c) ------------------------------------------------ */
 

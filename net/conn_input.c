@@ -282,8 +282,9 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
         conn_close(conn, "out of memory");
         return;
     }
+    const size_t input_bytes = resp_reader_buffered(conn->reader);
     conn_process(conn);
-    conn_count_early(conn);
+    conn_count_early(conn, input_bytes);
     if (conn->server->departing_bytes != 0) {
         server_release_departing(conn->server);
     }

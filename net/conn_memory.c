@@ -1,9 +1,10 @@
 /* Counts the memory of all connections together, so that the owner can close some when the total is too high. A
  * connection is recounted at the end of the iteration, after its output was written. Before that it is recounted only
- * if its output is empty or large. */
+ * if its output is empty or large, or if it had much input, of which the owner may have made several copies. */
 #include "net/conn.h"
 
-#define MUCH_BYTES (64u * 1024)
+#define MUCH_OUTPUT_BYTES (64u * 1024)
+#define MUCH_INPUT_BYTES (4u * 1024)
 
 /* The connection's memory, excluding shared bytes. */
 static size_t own_memory(const struct conn *conn)
@@ -53,10 +54,11 @@ void conn_count(struct conn *conn)
     }
 }
 
-void conn_count_early(struct conn *conn)
+void conn_count_early(struct conn *conn, size_t input_bytes)
 {
-    if (list_empty(&conn->dirty) ||
-        conn->output.bytes.capacity + conn->unencoded.capacity + conn->transport.lent.bytes.capacity > MUCH_BYTES) {
+    if (list_empty(&conn->dirty) || input_bytes > MUCH_INPUT_BYTES ||
+        conn->output.bytes.capacity + conn->unencoded.capacity + conn->transport.lent.bytes.capacity >
+            MUCH_OUTPUT_BYTES) {
         conn_count(conn);
     }
 }

@@ -203,7 +203,7 @@ void conn_sent(struct conn *conn)
     if (awaits_write(conn)) {
         (void)mark_dirty(conn);
     } else if (conn->write_busy && reclaim(conn)) {
-        conn_count_early(conn);
+        conn_count_early(conn, 0);
     }
 }
 

@@ -39,8 +39,9 @@ static void server_work(struct iteration *iteration)
     while (!list_empty(&ready)) {
         struct conn *conn = LIST_OWNER(ready.next, struct conn, ready);
         list_remove(&conn->ready);
+        const size_t input_bytes = resp_reader_buffered(conn->reader);
         conn_process(conn);
-        conn_count_early(conn);
+        conn_count_early(conn, input_bytes);
         server_release_departing(server);
     }
 }

@@ -2,25 +2,6 @@
 #include "base/swappable.h"
 #include "cmd/lockstepd/router/internal.h"
 
-/* The sum of the bodies that are too small to be swapped. It is not the router's, since a closed queue may outlive
- * that. */
-static size_t held_bytes;
-
-static size_t held_part(size_t len)
-{
-    return len < SWAPPABLE_BYTES_MIN ? len : 0;
-}
-
-/* The writes of a client that was evicted stay, so maxmemory-clients does not bound the sum of all bodies. They leave
- * as much memory free as they hold, since each is copied again to its tunnel. */
-static bool has_memory(size_t len)
-{
-    const size_t after = held_bytes + held_part(len);
-    const bool asks = after / REFUSABLE_BYTES_MIN > held_bytes / REFUSABLE_BYTES_MIN && heap_has_capacity != NULL;
-
-    return !asks || heap_has_capacity(after);
-}
-
 const char *routed_copy_body(struct routed *r, const struct store_request *in)
 {
     struct forward_head *head = &r->input.head;
@@ -32,7 +13,7 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
     if (len == 0 || len > FORWARD_MESSAGE_BYTES_MAX) {
         return ERROR_TOO_BIG;
     }
-    r->body = has_memory(len) ? swappable_malloc(len) : NULL;
+    r->body = swappable_malloc(len);
     if (r->body == NULL) {
         return ERROR_NO_MEMORY;
     }
@@ -44,7 +25,6 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
         store_request_write(r->body, in, len);
     }
     r->queue->request_bytes += sizeof *head + len;
-    held_bytes += held_part(len);
     return NULL;
 }
 
@@ -52,7 +32,6 @@ void routed_drop_body(struct routed *r)
 {
     if (r->body != NULL) {
         r->queue->request_bytes -= sizeof r->input.head + r->input.head.len;
-        held_bytes -= held_part(r->input.head.len);
         free(r->body);
         r->body = NULL;
     }
