@@ -189,7 +189,7 @@ static inline bool exec_is_of_node(const struct exec_request *request)
 /* True if the batches that wait to be proposed have reached their limit. */
 static inline bool writes_are_full(const struct executor *ex)
 {
-    return ex->writes.queue_bytes > ex->config.queue_bytes_max;
+    return ex->writes.queue_bytes > ex->config.queue_bytes_max || ex->writes.admission.lacks_buffers;
 }
 
 /* True if the feature level allows writes to be numbered in a node session (remote/recovery.h). */

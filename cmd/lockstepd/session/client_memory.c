@@ -15,23 +15,23 @@ size_t client_memory_bytes(const void *session)
            s->subscription_bytes + tracking_bytes(s) + s->replies.waiting_bytes + submit_bytes(s);
 }
 
-/* Returns the memory of the largest client that may be evicted, or 0 if there is none. */
-static size_t largest(const struct sessions *owner)
+/* Returns the memory of the largest client whose CLIENT NO-EVICT is `no_evict`, or 0 if there is none. */
+static size_t largest(const struct sessions *owner, bool no_evict)
 {
     size_t most = 0;
 
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        most = !s->settings.no_evict && conn_counted(s->conn) > most ? conn_counted(s->conn) : most;
+        most = s->settings.no_evict == no_evict && conn_counted(s->conn) > most ? conn_counted(s->conn) : most;
     }
     return most;
 }
 
-static bool is_crowded(const struct sessions *owner)
+static bool exceeds(const struct sessions *owner, uint64_t limit)
 {
     struct server_stats stats;
 
     server_stats(node_server(owner->node), &stats);
-    return stats.memory > config_maxmemory_clients(owner->config);
+    return stats.memory > limit;
 }
 
 static void evict(struct session *s)
@@ -45,22 +45,32 @@ static void evict(struct session *s)
 }
 
 /* Clients of similar size are evicted in one pass: memory that thousands share is freed only when all have gone. */
-void client_memory_evict(void *ctx)
+static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
-    struct sessions *owner = ctx;
-    const uint64_t limit = config_maxmemory_clients(owner->config);
+    const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
     size_t most;
 
-    while (is_crowded(owner) && (most = largest(owner)) > 0) {
+    while (exceeds(owner, limit) && (most = largest(owner, no_evict)) > 0) {
         for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-            if (!s->settings.no_evict && conn_counted(s->conn) >= most - most / 32 && is_crowded(owner)) {
+            if (s->settings.no_evict == no_evict && conn_counted(s->conn) >= most - most / 32 &&
+                exceeds(owner, limit)) {
                 node_log(owner->node, 1,
                          "all clients together use more memory than %s (%llu MB): disconnecting %s, which uses %llu MB",
-                         limit < owner->config->maxmemory_clients ? "this node has left for them" : "maxmemory-clients",
+                         is_given ? "maxmemory-clients" : "this node has left for them",
                          (unsigned long long)(limit >> 20), conn_peer_name(s->conn),
                          (unsigned long long)(conn_counted(s->conn) >> 20));
                 evict(s);
             }
         }
+    }
+}
+
+void client_memory_evict(void *ctx)
+{
+    struct sessions *owner = ctx;
+
+    evict_above(owner, config_maxmemory_clients(owner->config), false);
+    if (owner->config->maxmemory_clients_exempt != 0) {
+        evict_above(owner, owner->config->maxmemory_clients_exempt, true);
     }
 }

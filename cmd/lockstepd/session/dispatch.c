@@ -28,7 +28,7 @@
 
 void dispatch_check_load(struct session *s)
 {
-    if (exec_session_must_pause(&s->at->exec, false) &&
+    if ((unanswered_are_many(&s->owner->unanswered) || exec_session_must_pause(&s->at->exec, false)) &&
         s->replies.n_pending > (s->input_ended ? DISPATCH_ENDED_PENDING_MAX : 0)) {
         session_pause(s, SESSION_PAUSE_BUDGET);
     }

@@ -9,7 +9,11 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 #include "cmd/lockstepd/session/submit.h"
+#include "cmd/lockstepd/util/account.h"
 #include "store/request_ids.h"
+
+/* About what the session, the router and the executor keep for a small request. */
+#define REQUEST_BYTES ((uint64_t)1536)
 
 /* One command or transaction that the executor has. */
 struct pending {
@@ -183,7 +187,8 @@ static void unpause_if_drained(struct session *s)
         session_unpause(s, SESSION_PAUSE_REPLIES);
     }
     if ((s->paused & SESSION_PAUSE_BUDGET) != 0 &&
-        (r->n_pending == 0 || !exec_session_must_pause(&s->at->exec, true))) {
+        (r->n_pending == 0 ||
+         !(unanswered_are_many(&s->owner->unanswered) || exec_session_must_pause(&s->at->exec, true)))) {
         session_unpause(s, SESSION_PAUSE_BUDGET);
     }
 }
@@ -217,6 +222,7 @@ static void end_cb(struct exec_request *request)
     if ((request->clears & EXEC_NO_READS) != 0 && p == r->youngest) {
         tracking_read_nothing(s);
     }
+    s->owner->unanswered.n--;
     if (--r->n_pending == 0) {
         assert(p == r->youngest);
         r->youngest = NULL;
@@ -254,6 +260,17 @@ static void end_cb(struct exec_request *request)
 
 /* --- What sessions call ------------------------------------------------------------------------------------------- */
 
+static void count_request(struct sessions *owner)
+{
+    struct unanswered *u = &owner->unanswered;
+
+    u->n++;
+    if (++u->n_unasked == 0) {
+        u->is_refused = u->n > UNANSWERED_MIN &&
+                        !account_grants(owner->config->account, u->n * REQUEST_BYTES, UINT8_MAX * REQUEST_BYTES);
+    }
+}
+
 struct exec_request *replies_expect(struct session *s, replies_reader *reader)
 {
     static const struct exec_request_ops ops = {begin_cb, raw_cb, pause_cb, go_on_cb, end_cb, NULL};
@@ -279,6 +296,7 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
         p->request.tag = &p->tag;
     }
     r->youngest = p;
+    count_request(s->owner);
     if (++r->n_pending >= REPLIES_PENDING_MAX) {
         session_pause(s, SESSION_PAUSE_REPLIES);
     }

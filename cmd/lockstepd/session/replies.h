@@ -26,6 +26,21 @@ struct replies {
     bool held; /* the reply to the oldest request is half written, and the connection's output waits for the rest */
 };
 
+/* The unfinished requests of all sessions, which are one holder in the node's account. Each takes far more memory than
+ * the arguments of a small command do. */
+#define UNANSWERED_MIN 512u
+struct unanswered {
+    size_t n;
+    uint8_t n_unasked; /* the account is asked when this wraps */
+    bool is_refused;
+};
+
+/* True if sessions should have only one request at a time, for lack of memory. */
+static inline bool unanswered_are_many(const struct unanswered *u)
+{
+    return u->is_refused && u->n > UNANSWERED_MIN;
+}
+
 /* A recorded reply whose first element has been read. Borrows the record. */
 struct reply_view {
     struct reply_element first;

@@ -36,7 +36,7 @@ struct watch;
 
 /* Why a session takes no requests; several reasons may hold. */
 enum session_pause {
-    SESSION_PAUSE_BUDGET = 1u << 0,  /* its user has too much in flight: exec_session_must_pause */
+    SESSION_PAUSE_BUDGET = 1u << 0,  /* its user or the node has too much in flight: dispatch_check_load */
     SESSION_PAUSE_REPLIES = 1u << 1, /* too many replies are outstanding: the limits of replies.h */
     SESSION_PAUSE_WAIT = 1u << 2,    /* a command is answered later (wait.h) */
     SESSION_PAUSE_CLOSING = 1u << 3, /* nothing further is read */

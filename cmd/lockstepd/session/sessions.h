@@ -73,9 +73,10 @@ struct sessions {
     struct redirects *redirects;   /* shards/redirect.h */
     struct forwarding *forwarding; /* shards/forward/forward.h */
 
-    struct block_pool spare;    /* request structs for reuse: replies.c */
-    struct resp_buffer scratch; /* for replies that nobody wants (CLIENT REPLY OFF) */
-    struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
+    struct unanswered unanswered; /* replies.h */
+    struct block_pool spare;      /* request structs for reuse: replies.c */
+    struct resp_buffer scratch;   /* for replies that nobody wants (CLIENT REPLY OFF) */
+    struct resp_buffer nowhere;   /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
     uint64_t commands_processed;
     uint64_t user_limits_hash; /* a hash of the `per-user-limits` in force, or 0 if that is empty */

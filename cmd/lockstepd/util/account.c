@@ -4,12 +4,15 @@
 
 #include "base/number.h"
 
-/* Measuring memory takes some microseconds, so it is repeated only after this many bytes, or this much time. */
-#define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
+/* Measuring memory takes some microseconds, so it is repeated only after this many bytes and this part of the free
+ * memory, or after this much time. */
+#define UNMEASURED_BYTES ((uint64_t)2 * 1024 * 1024)
+#define UNMEASURED_PART 16u
 #define CLAIM_INTERVAL_US 1000u
-#define MEDIUM_STEP_BYTES ((uint64_t)2 * 1024 * 1024)
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
+/* Within a tick, the heap is trimmed again only after the process has grown by this part of the limit. */
+#define TRIMMED_PART 16u
 /* The copies that a write has at its leader: in its entry, the log's buffer and the data. With many links, their queues
  * take more than the data and the client's buffer, which is free by then. */
 #define LEADER_COPIES 3u
@@ -18,14 +21,19 @@ static void measure(struct account *a)
 {
     a->used_bytes = a->measure(a->ctx);
     a->granted_bytes = 0;
+    a->is_trimmed = a->is_trimmed && a->used_bytes < a->trimmed_bytes + a->limit_bytes / TRIMMED_PART;
     a->interpreters.bytes_max = saturating_sub(a->limit_bytes + a->interpreters.bytes, a->used_bytes) / 2;
+    if (a->measured != NULL) {
+        a->measured(a->ctx);
+    }
 }
 
 static void trim(struct account *a)
 {
     a->trim(a->ctx);
-    a->is_trimmed = true;
     measure(a);
+    a->is_trimmed = true;
+    a->trimmed_bytes = a->used_bytes;
 }
 
 uint64_t account_free(const struct account *a)
@@ -79,7 +87,8 @@ bool account_grants(struct account *a, uint64_t held, uint64_t more)
     if (a == NULL || held + more < ACCOUNT_LARGE_BYTES) {
         return true;
     }
-    if (a->granted_bytes + more > UNMEASURED_BYTES_MAX || needed > account_free(a)) {
+    if (a->granted_bytes + more > max_u64(UNMEASURED_BYTES, account_free(a) / UNMEASURED_PART) ||
+        needed > account_free(a)) {
         measure(a);
     }
     if (!make_free(a, needed)) {
@@ -112,16 +121,7 @@ bool account_reserve_request(struct account *a, uint64_t bytes, bool is_follower
         a->refusals++;
         return false;
     }
-    if (bytes >= ACCOUNT_LARGE_BYTES) {
-        return account_reserve(a, 0, bytes);
-    }
-    /* One loop iteration may read thousands of them, so the clients' limit can't wait for the tick. */
-    if ((a->medium_bytes + bytes) / MEDIUM_STEP_BYTES > a->medium_bytes / MEDIUM_STEP_BYTES &&
-        a->requests_grew != NULL) {
-        measure(a);
-        a->requests_grew(a->ctx);
-    }
-    return account_reserve(a, a->medium_bytes, bytes);
+    return account_reserve(a, bytes < ACCOUNT_LARGE_BYTES ? a->medium_bytes : 0, bytes);
 }
 
 uint64_t account_write_copies(const struct account *a)
@@ -214,7 +214,7 @@ void account_claim_resume(struct account *a, struct account_claim *claim)
 
 void account_claim_release(struct account *a, struct account_claim *claim)
 {
-    a->is_trimmed = a->is_trimmed && claim->bytes <= UNMEASURED_BYTES_MAX;
+    a->is_trimmed = a->is_trimmed && claim->bytes <= UNMEASURED_BYTES;
     set_claim(a, claim, 0);
     *claim = (struct account_claim){0};
 }

@@ -24,10 +24,10 @@
 /* Starts as zeros, with the public members set. */
 struct account {
     /* public */
-    uint64_t (*measure)(void *ctx);   /* bytes that the process uses now */
-    void (*trim)(void *ctx);          /* gives the allocator's free memory back to the system */
-    uint64_t (*flying)(void *ctx);    /* bytes of the large writes that all groups have accepted, and not applied */
-    void (*requests_grew)(void *ctx); /* waiting requests have taken memory that clients counted on. Optional */
+    uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
+    void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
+    uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
+    void (*measured)(void *ctx);    /* `used_bytes` is new, so limits that follow from it are due. Optional */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
     /* The next four follow from the memory of all voters; 0: there is no bound. */
@@ -49,6 +49,7 @@ struct account {
     /* private */
     uint64_t granted_bytes;     /* granted since the last measurement */
     bool is_trimmed;            /* trimmed since the last tick, or since a large claim ended */
+    uint64_t trimmed_bytes;     /* what the process used after that */
     uint64_t tickets;           /* handed out to writers that had to wait */
     struct account_waiter {     /* the write that has waited longest. No other large one passes it */
         uint64_t ticket, bytes; /* `ticket` is 0 if there is none */

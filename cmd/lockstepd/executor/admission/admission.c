@@ -27,6 +27,8 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 #define EVICTION_BYTES 1024u
 /* A write that waits for eviction is checked again within this time, or else has been admitted or has gone. */
 #define AWAITED_US 200000u
+/* So many bytes of writes may be in flight, however little memory is free. */
+#define SMALL_WRITES_BYTES_MIN ((uint64_t)512 * 1024)
 
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
@@ -141,6 +143,16 @@ static bool counts_all_writes(const struct executor *ex)
     return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
 }
 
+/* Writes that are not large are one holder in the node's account. It asks for a batch at each step of one, which covers
+ * that batch's copies. */
+static bool lacks_buffers(const struct executor *ex)
+{
+    const uint64_t held = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
+
+    return held > SMALL_WRITES_BYTES_MIN && held - executor_flying_bytes(ex) > SMALL_WRITES_BYTES_MIN &&
+           !account_grants(ex->config.account, held - executor_flying_bytes(ex), ACCOUNT_LARGE_BYTES);
+}
+
 /* Plain commands that skip admission_check reserve no resident memory, so they get only a small part of it. */
 void admission_update(struct executor *ex)
 {
@@ -149,6 +161,7 @@ void admission_update(struct executor *ex)
     const uint64_t left =
         saturating_sub(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next + unmet_bytes(ex));
 
+    a->lacks_buffers = lacks_buffers(ex);
     a->loose_resident_bytes =
         resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
     a->plenty_bytes = min_u64(saturating_sub(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
@@ -456,7 +469,7 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
     if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
         return error;
     }
-    if (writes_are_full(ex) && !admitted->takes_turns) {
+    if (ex->writes.queue_bytes > ex->config.queue_bytes_max && !admitted->takes_turns) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     ex->writes.admission.awaited.is_admitted |= bound >= ex->writes.admission.awaited.bytes;

@@ -25,6 +25,7 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
+    bool lacks_buffers; /* the writes in flight take all the memory that they may, so clients' writes wait */
     /* private */
     struct executor_capacity capacity;
     uint64_t limit_bytes;          /* limit on store_memory; 0: none */

@@ -85,6 +85,7 @@ bool exec_session_must_pause(const struct exec_session *s, bool is_paused)
 {
     return s->budget_bytes > 0 &&
            (exceeds(s->executor, s->share->bytes << is_paused) || admission_is_congested(s->executor) ||
+            s->executor->writes.admission.lacks_buffers ||
             account_holds_many_requests(s->executor->config.account, !s->executor->scheduler.leads));
 }
 

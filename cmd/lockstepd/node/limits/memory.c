@@ -436,9 +436,12 @@ static void limit_clients(void *ctx)
     const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
     const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
+    const uint64_t last = saturating_sub(m->budget.bytes - m->budget.bytes / 16, others);
+    c->maxmemory_clients_exempt = is_overruled(m) ? 0 : max_u64(last, c->maxmemory_clients_most);
     const uint64_t beside = node_buffers_left_for_clients(m);
     if (beside != 0) {
         c->maxmemory_clients_safe = c->maxmemory_clients_most = min_u64(beside, c->maxmemory_clients_safe);
+        c->maxmemory_clients_exempt = beside;
     }
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
@@ -541,7 +544,7 @@ void node_memory_start(struct node_memory *m)
 {
     node_buffers_start(m);
     m->account.fatal_bytes = m->budget.bytes; /* entries may arrive before the first tick */
-    m->account.requests_grew = limit_clients;
+    m->account.measured = limit_clients;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
