@@ -219,11 +219,10 @@ bool link_send(struct link *link, const struct iovec *pieces, unsigned n)
         }
         len += pieces[i].iov_len;
     }
-    if (link->state != LINK_UP) {
-        return false;
-    }
     /* A single frame may exceed the bound, or it could never be sent. */
-    if (link->queue_bytes > 0 && link->queue_bytes + frame_wire_bytes(len) > config->queue_bytes_max) {
+    const size_t queued = link->queue_bytes, bytes = frame_wire_bytes(len);
+    if (link->state != LINK_UP || (queued > 0 && queued + bytes > config->queue_bytes_max) ||
+        (len < SWAPPABLE_BYTES_MIN && !refusable_admits(queued, bytes))) {
         return false;
     }
     if (len >= CHUNK_BYTES && link->queue_bytes == 0 && link->tls.tls == NULL && n + 2 <= WRITE_CHUNKS_MAX) {

@@ -15,6 +15,7 @@ struct store_migration_progress {
     bool has_walked;        /* every key was encoded at least once, and only the backlog is left */
     bool waits;             /* further steps do nothing until cold values have been read (store/tier.h) */
     uint64_t backlog_bytes; /* an estimate of the changes that are still to be encoded; 0 only if there are none */
+    uint64_t memory_bytes;  /* what the names of the changed keys take */
     uint64_t keys, bytes;   /* the totals encoded so far */
 };
 

@@ -9,9 +9,9 @@ void *swap_block_new(size_t bytes)
     return swap_map(bytes);
 }
 
-bool heap_has_capacity(size_t bytes)
+bool heap_has_capacity(size_t queued, size_t bytes)
 {
-    return swap_heap_has_capacity(bytes);
+    return swap_heap_has_capacity(queued, bytes);
 }
 
 /* Few blocks of malloc are aligned to a page. */

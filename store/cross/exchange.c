@@ -49,7 +49,7 @@ static void answer(struct store_scripts *s, struct exchange_ticket *ticket, stru
 {
     struct exchange *x = &s->cross.exchange;
     ticket->reply = reply;
-    const bool fits = reply.iov_len >= REFUSABLE_BYTES_MIN || refusable_admits(x->reply_bytes, reply.iov_len);
+    const bool fits = refusable_admits(x->reply_bytes, reply.iov_len);
     x->reply_bytes += reply.iov_len;
     if (s->ended == NULL && (reply.iov_base == NULL || !fits || x->reply_bytes > REPLY_BYTES_MAX)) {
         speculation_fail(s, STORE_FAILURE_LATER);

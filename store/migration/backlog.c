@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/refusable.h"
 #include "store/arg.h"
 
 #define BUCKETS_MIN 1024u
@@ -74,7 +75,9 @@ struct tracked *backlog_track(struct backlog *backlog, unsigned database, struct
             return at;
         }
     }
-    struct tracked *tracked = backlog->memory_bytes + bytes <= BACKLOG_MEMORY_MAX ? malloc(bytes) : NULL;
+    const bool fits =
+        backlog->memory_bytes + bytes <= BACKLOG_MEMORY_MAX && refusable_admits(backlog->memory_bytes, bytes);
+    struct tracked *tracked = fits ? malloc(bytes) : NULL;
     if (tracked == NULL) {
         return NULL;
     }

@@ -6,7 +6,7 @@
 #include "store/migration/pages.h"
 #include "store/value/delta.h"
 
-/* Memory for tracked keys. A move that needs more fails. */
+/* Memory for tracked keys. A move fails if it needs more, or more than the node has left. */
 #define BACKLOG_MEMORY_MAX ((size_t)256 * 1024 * 1024)
 
 struct tracked {
@@ -30,10 +30,10 @@ struct tracked {
 struct backlog {
     /* public, read only */
     uint64_t bytes; /* the sum of `bytes` over the queued keys */
+    size_t memory_bytes;
     /* private */
     struct tracked **buckets;
     size_t n, n_buckets;
-    size_t memory_bytes;
     struct tracked *first, *last;
 };
 

@@ -582,6 +582,7 @@ void store_migration_progress(const struct store_migration *m, struct store_migr
         .waits = read_ahead_has_begun(&m->cold) && read_ahead_peek(&m->cold, &(unsigned){0}) == NULL &&
                  m->backlog.bytes == 0,
         .backlog_bytes = m->backlog.bytes,
+        .memory_bytes = m->backlog.memory_bytes,
         .keys = m->keys,
         .bytes = m->bytes};
 }

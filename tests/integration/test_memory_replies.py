@@ -4,7 +4,7 @@ the system ends a node that passes its own."""
 import concurrent.futures
 import contextlib
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from cgroups import memory_cgroups
 from cluster import Client, Cluster, Node, RespError, wait_for
@@ -216,23 +216,3 @@ def the_events_of_the_change_feed_do_not_add_up() -> None:
         for _ in range(3):
             copies = transaction(*[("COPY", "value", "copy", "REPLACE")] * 4000)
             expect_equal(expect_survived(nodes, nodes[0], copies), "ok", "the reply")
-
-
-def write_from_many(node: Node, n_clients: int, n_rounds: int, commands: Callable[[int, int], list[Command]]) -> None:
-    """The node may refuse the writes, or disconnect their clients."""
-    def write(number: int) -> None:
-        with contextlib.suppress(ConnectionError, EOFError), node.client(TIMEOUT_S) as client:
-            for turn in range(n_rounds):
-                client.pipeline(commands(number, turn))
-
-    with concurrent.futures.ThreadPoolExecutor(n_clients) as pool:
-        list(pool.map(write, range(n_clients)))
-
-
-@test
-def the_writes_that_a_node_passes_to_another_shard_do_not_add_up() -> None:
-    value = b"v" * 200000
-    with two_shards([128], [2048]) as cluster:
-        small = cluster.first.nodes[0]
-        write_from_many(small, 100, 1, lambda number, _: [("SET", f"{THERE}{number}", value)] * 20)
-        expect_equal(expect_survived(cluster.nodes, small, [("SET", THERE + "last", 1)]), "ok", "the reply")

@@ -209,17 +209,27 @@ def a_follower_that_returns_smaller_stores_no_large_entry_before_its_data_is_bac
             wait_log(small, "this node can't swap it")
 
 
-@test
-def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() -> None:
+def expect_followers_make_room(no_evict: str) -> None:
     need_real_sizes()
     with memory_cgroups([128] * 3) as wrapper, contextlib.ExitStack() as stack:
         cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -v {506 * 1024}; {wrapper}")
         leader, *followers = stack.enter_context(filled(cluster, 128, "z"))
         for follower in followers * 25:
-            stack.enter_context(follower.client()).pipeline([("MULTI",), *[("SET", "queued", LARGEST[:100000])] * 10])
+            stack.enter_context(follower.client()).pipeline(
+                [("CLIENT", "NO-EVICT", no_evict), ("MULTI",), *[("SET", "queued", LARGEST[:100000])] * 10])
         expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST[:12 * MIB])), {"OK": 1}, "the reply")
         expect(any(node.info("stats")["evicted_clients"] != "0" for node in followers), "no follower had to make room")
         expect_same_content(cluster)
+
+
+@test
+def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() -> None:
+    expect_followers_make_room("OFF")
+
+
+@test
+def clients_that_may_not_be_evicted_do_not_hold_up_a_commit() -> None:
+    expect_followers_make_room("ON")
 
 
 @test

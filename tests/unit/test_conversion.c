@@ -1,4 +1,5 @@
 /* The store's part in giving a prefix with keys away: passes, batches, markers and hidden keys. */
+#include "base/refusable.h"
 #include "store/arg.h"
 #include "store/conversion.h"
 #include "store/merge.h"
@@ -228,6 +229,32 @@ START_TEST(a_flush_ends_the_copy)
 }
 END_TEST
 
+static bool lacks_memory;
+
+bool heap_has_capacity(size_t queued, size_t bytes)
+{
+    (void)bytes;
+    return !lacks_memory || queued == 0;
+}
+
+START_TEST(a_backlog_for_which_memory_lacks_ends_the_copy)
+{
+    static char name[4096];
+    const struct iovec set[] = {arg_of("set"), {name, sizeof name}, arg_of("v")};
+
+    begin(STORE_PASS_COPY, _i == 0 ? "+" : RECORDS);
+    drain(_i == 0 ? "+" : RECORDS);
+    for (unsigned i = 0; i < 2048; i++) {
+        ck_assert_ptr_null(i <= 1024 ? store_pass_status(pass).error : NULL);
+        lacks_memory = i >= 1024;
+        (void)snprintf(name, sizeof name, "p:%u", i);
+        (void)probe_execute(&giver, set, 3);
+    }
+    lacks_memory = false;
+    ck_assert_ptr_nonnull(store_pass_status(pass).error);
+}
+END_TEST
+
 static void count_cb(void *ctx, const struct store_change *change)
 {
     *(unsigned *)ctx += change->name.iov_len > 0;
@@ -415,6 +442,7 @@ int main(void)
     tcase_add_test(tests, units_exist_once_however_often_they_are_copied);
     tcase_add_loop_test(tests, keys_that_prevent_it_are_named, 0, sizeof obstacles / sizeof *obstacles);
     tcase_add_test(tests, a_flush_ends_the_copy);
+    tcase_add_loop_test(tests, a_backlog_for_which_memory_lacks_ends_the_copy, 0, 1);
     tcase_add_test(tests, staged_keys_are_hidden_until_they_are_dropped);
     tcase_add_loop_test(tests, a_late_batch_changes_nothing, 0, sizeof fences / sizeof *fences);
     tcase_add_test(tests, a_damaged_batch_writes_only_hidden_keys);
@@ -428,6 +456,7 @@ int main(void)
     tcase_add_test(tests, keys_that_expire_do_not_delay_a_sealed_copy);
     tcase_add_test(tests, time_changes_a_copy_only_once_it_is_open);
     tcase_add_test(tests, a_sweep_drops_ledgers_and_dead_keys_but_a_flush_nothing);
+    tcase_add_loop_test(tests, a_backlog_for_which_memory_lacks_ends_the_copy, 1, 2);
     tcase_add_test(tests, a_recovery_keeps_only_a_complete_copy);
     tcase_add_test(tests, an_element_that_fits_no_entry_is_refused);
     suite_add_tcase(suite, tests);

@@ -71,8 +71,9 @@ START_TEST(an_announced_frame_costs_nothing_before_bytes_arrive)
 }
 END_TEST
 
-bool heap_has_capacity(size_t bytes)
+bool heap_has_capacity(size_t queued, size_t bytes)
 {
+    (void)queued;
     (void)bytes;
     return false;
 }

@@ -18,8 +18,9 @@ static enum swap_need need_cb(void *ctx, uint64_t bytes)
     return is_short ? SWAP_NEEDED : SWAP_NEEDLESS;
 }
 
-static bool has_capacity_cb(void *ctx, uint64_t bytes)
+static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
 {
+    (void)queued;
     (void)ctx;
     return bytes <= 2 * LARGE;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/refusable.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
@@ -73,7 +74,7 @@ static struct sent_script *keep(struct sent_scripts *all, struct iovec text)
     if (script == NULL) {
         return NULL;
     }
-    trim(all, SCRIPTS_MAX - 1, BYTES_MAX - text.iov_len);
+    trim(all, SCRIPTS_MAX - 1, refusable_admits(all->bytes, text.iov_len) ? BYTES_MAX - text.iov_len : 0);
     script->sha = (struct iovec){script->bytes, STORE_SHA_BYTES};
     script->text = (struct iovec){script->bytes + STORE_SHA_BYTES, text.iov_len};
     store_script_sha(text, script->bytes);

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
+#include "base/refusable.h"
 #include "store/arg.h"
 #include "store/effect.h"
 #include "store/keyspace/key.h"
@@ -144,6 +146,11 @@ static void note_change(struct store_pass *p, const struct store_change *change)
     (void)name_set_add(&p->changed, change->database, change->name);
 }
 
+static size_t backlog_bytes(const struct store_pass *p)
+{
+    return queued_bytes(p) + p->behind.len + name_set_bytes(&p->changed) + name_set_bytes(&p->streamed);
+}
+
 static void changed_cb(void *ctx, const struct store_change *change)
 {
     struct store_pass *p = ctx;
@@ -153,9 +160,10 @@ static void changed_cb(void *ctx, const struct store_change *change)
         fail(p, "TRYAGAIN a database was flushed, swapped or reloaded meanwhile");
     } else if (p->config.kind == STORE_PASS_COPY && p->config.rules != 0 && !p->is_sealed && p->error[0] == '\0' &&
                (change->key != NULL || change->removed) && pass_has_name(&p->config, change->name)) {
+        const size_t before = backlog_bytes(p);
         note_change(p, change);
-        if (queued_bytes(p) + p->behind.len + name_set_bytes(&p->changed) + name_set_bytes(&p->streamed) >
-            BACKLOG_BYTES_MAX) {
+        if (backlog_bytes(p) > BACKLOG_BYTES_MAX ||
+            !refusable_admits(before, saturating_sub(backlog_bytes(p), before))) {
             fail(p, "ERR the keys change faster than they can be copied: try again under less load");
         }
     }

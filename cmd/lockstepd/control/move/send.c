@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/control/move/call.h"
 #include "cmd/lockstepd/control/move/peers.h"
+#include "cmd/lockstepd/util/account.h"
 #include "cmd/lockstepd/util/work_limits.h"
 #include "cmd/topology/answer.h"
 #include "consensus/plant.h"
@@ -26,9 +27,9 @@
 #define FREEZE_TIMEOUTS_MIN 2u
 #define FREEZE_TIMEOUTS_MAX 10u
 #define FREEZE_ROUND_TRIPS 4u
-/* Writers to the moving slots are throttled above this backlog, or if catching up after the scan takes longer than
- * CATCH_UP_US_MAX. They are then held and released in turn. The time for which they are held doubles while the
- * backlog does not shrink, up to FREEZE_TIMEOUTS_MIN. */
+/* Writers to the moving slots are throttled above this backlog, if its memory is large for the node, or if catching up
+ * after the scan takes longer than CATCH_UP_US_MAX. They are then held and released in turn. The time for which they
+ * are held doubles while the backlog does not shrink, up to FREEZE_TIMEOUTS_MIN. */
 #define BACKLOG_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 #define CATCH_UP_US_MAX 500000u
 #define SLOW_RELEASED_US 2000u
@@ -418,7 +419,8 @@ static bool walk(struct move_sender *sender)
         sender->walked_us = now_us;
         sender->walk_batches = sender->window.sent;
     }
-    const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
+    const size_t memory_max = account_cache_bytes(node_config(shards_node(sender->shards))->account) / 2;
+    const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX || progress.memory_bytes > memory_max ||
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
     const uint64_t left = progress.backlog_bytes + sender->window.bytes;
     if (lags) {

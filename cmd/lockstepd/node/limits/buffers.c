@@ -49,12 +49,24 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
 }
 
-/* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers. */
-static bool has_capacity_cb(void *ctx, uint64_t bytes)
+/* Returns the memory that the data may still take, which committed entries do without asking. */
+static uint64_t data_growth(const struct node_memory *m)
+{
+    return saturating_sub(m->members.own.bytes * m->budget.n_groups, m->held_bytes);
+}
+
+/* Replies leave a sixteenth of the memory to what can't be refused. A node whose data leaves less still answers.
+ *
+ * A queue may stay for long, and it counts as calm memory meanwhile. So a queue that is larger than that sixteenth
+ * leaves another one, beside the most data. */
+static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
 {
     struct node_memory *m = ctx;
     const uint64_t spare = m->budget.bytes / 16;
 
+    if (queued > spare) {
+        return account_reserve_below(&m->account, bytes + data_growth(m), m->budget.bytes - 2 * spare);
+    }
     return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, node_memory_calm(m) + spare / 2));
 }
 
@@ -103,8 +115,7 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
     const uint64_t needed = (TRAFFIC_COPIES - (arrival == REPLICA_UNCOMMITTED ? 2 : 1)) * bytes;
     const uint64_t most = traffic_ceiling(&m->account);
     if (arrival == REPLICA_COMMITTED_AHEAD) {
-        const uint64_t growth = saturating_sub(m->members.own.bytes * m->budget.n_groups, m->held_bytes);
-        return why_declined(m, bytes, needed + growth, most) == NULL;
+        return why_declined(m, bytes, needed + data_growth(m), most) == NULL;
     }
     return note_entry(m, bytes, why_declined(m, bytes, needed, most), arrival == REPLICA_UNCOMMITTED);
 }

@@ -187,9 +187,9 @@ void *swap_map(size_t bytes)
     return address;
 }
 
-bool swap_heap_has_capacity(size_t bytes)
+bool swap_heap_has_capacity(size_t queued, size_t bytes)
 {
-    return own.config.has_capacity == NULL || own.config.has_capacity(own.config.ctx, bytes);
+    return own.config.has_capacity == NULL || own.config.has_capacity(own.config.ctx, queued, bytes);
 }
 
 static size_t find(const void *address, bool removes)

@@ -23,7 +23,7 @@ enum swap_need {
 struct swap_config {
     const char *dir; /* borrowed until swap_stop */
     enum swap_need (*need)(void *ctx, uint64_t bytes);
-    bool (*has_capacity)(void *ctx, uint64_t bytes); /* implements swap_heap_has_capacity */
+    bool (*has_capacity)(void *ctx, uint64_t queued, uint64_t bytes); /* implements swap_heap_has_capacity */
     void *ctx;
 };
 
@@ -43,7 +43,7 @@ const char *swap_why_blocked(uint64_t bytes);
 /* Returns a new block, or NULL if it is not wanted in a file, or no file can be made. */
 void *swap_map(size_t bytes);
 /* True if the heap may grow by so many bytes that can be refused. Always true on other threads. */
-bool swap_heap_has_capacity(size_t bytes);
+bool swap_heap_has_capacity(size_t queued, size_t bytes);
 /* Any thread. Returns the size of a block of swap_map, and 0 for any other address. */
 size_t swap_bytes_of(const void *address);
 /* Any thread. Frees a block of swap_map. Returns false for any other address. */

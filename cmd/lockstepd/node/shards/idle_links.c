@@ -134,7 +134,8 @@ bool idle_links_hold(struct shards *shards, struct contact *c, const struct iove
 {
     struct idle_link *link = &c->link;
     const size_t len = shards_frame_bytes(chunks, n);
-    const bool fits = link->held_bytes == 0 || link->held_bytes + len <= HELD_BYTES_MAX;
+    const bool fits =
+        link->held_bytes == 0 || (link->held_bytes + len <= HELD_BYTES_MAX && refusable_admits(link->held_bytes, len));
     struct held_frame *frame = fits ? swappable_malloc(sizeof *frame + len) : NULL;
 
     assert(link->state != LINK_OPEN);

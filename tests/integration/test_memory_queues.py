@@ -1,0 +1,120 @@
+"""Many small things that wait in a full node: requests, the backlogs of moves, and messages for other nodes. The limits
+are real, so the system ends a node that passes its own."""
+
+import contextlib
+import selectors
+import socket
+
+from cluster import Client, Node, wait_for
+from harness import expect, expect_equal, test
+from test_memory_account import TIMEOUT_S
+from test_memory_replies import HERE, THERE, full_nodes, two_shards
+
+
+def flood(node: Node, n_clients: int, requests: bytes) -> None:
+    """Each client sends the requests, and reads until the node closes its connection. The node hangs while they begin."""
+    with selectors.DefaultSelector() as selector, contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(node.client(TIMEOUT_S)).socket for _ in range(n_clients)]
+        node.pause()
+        for each in sockets:
+            each.setblocking(False)
+            unsent = [memoryview(requests)[each.send(requests):]]
+            selector.register(each, selectors.EVENT_READ | selectors.EVENT_WRITE, unsent)
+        node.resume()
+        while selector.get_map():
+            ready = selector.select(TIMEOUT_S)
+            expect(len(ready) > 0, "the node makes no progress")
+            for key, events in ready:
+                if not advance(selector, key, events):
+                    selector.unregister(key.fileobj)
+    node.check_alive()
+    wait_for(lambda: takes_write(node), timeout=TIMEOUT_S, what="a write", check=node.check_alive)
+
+
+def advance(selector: selectors.BaseSelector, key: selectors.SelectorKey, events: int) -> bool:
+    """Returns False once the connection has ended."""
+    each, unsent = key.fileobj, key.data
+    try:
+        if events & selectors.EVENT_READ:
+            return each.recv(1 << 20) != b""
+        unsent[0] = unsent[0][each.send(unsent[0]):]
+        if not unsent[0]:
+            each.shutdown(socket.SHUT_WR)
+            selector.modify(each, selectors.EVENT_READ, unsent)
+    except OSError:
+        return False
+    return True
+
+
+def takes_write(node: Node) -> bool:
+    with node.client(TIMEOUT_S) as client:
+        return client.pipeline([("SET", HERE + "last", 1)]) == ["OK"]
+
+
+def writes(tag: str, *sizes: int) -> bytes:
+    return b"".join(Client.encode("SET", tag + "key", b"v" * size) for size in sizes)
+
+
+@test
+def the_writes_that_a_node_passes_to_another_shard_do_not_add_up() -> None:
+    with two_shards([128], [2048]) as cluster:
+        flood(cluster.first.nodes[0], 300, writes(THERE, 250000, 1) * 8)
+        flood(cluster.first.nodes[0], 200, writes(THERE, 1) * 2000)
+
+
+@test
+def the_medium_writes_in_flight_do_not_add_up() -> None:
+    with full_nodes([96] * 3) as nodes:
+        for size in 3500, 60000:
+            flood(nodes[0], 800, writes(HERE, size, 1) * (600000 // size))
+
+
+@test
+def the_tiny_writes_in_flight_do_not_add_up() -> None:
+    """A request takes twenty times the memory of its arguments."""
+    with full_nodes([96] * 3) as nodes:
+        for node in nodes[:2]:
+            flood(node, 200, writes(HERE, 1) * 2000)
+
+
+@test
+def the_names_that_change_during_a_move_do_not_add_up() -> None:
+    """The source tracks the names that its scan has passed."""
+    names = (f"{HERE}{i:020000}" for i in range(4000))
+    requests = b"".join(Client.encode("SET", name, 1) + Client.encode("DEL", name) for name in names)
+    with two_shards([96], [2048]) as cluster:
+        source, target = cluster.first.nodes[0], cluster.shards[1].nodes[0]
+        source.call("CONFIG", "SET", "shard-move-rate", "16mb")
+        most = int(source.info()["shard_move_bytes_sent"]) + int(source.info()["maxmemory"]) // 3 * 2
+        cluster.move("0-8191", cluster.shards[1], wait=False)
+        wait_for(lambda: int(source.info()["shard_move_bytes_sent"]) > most, what="most keys to be sent")
+        target.pause()
+        try:
+            flood(source, 1, requests)
+        finally:
+            target.resume()
+
+
+@test
+def the_messages_for_a_shard_that_hangs_do_not_add_up() -> None:
+    with two_shards([96], [2048]) as cluster, cluster.shards[1].nodes[0].client(TIMEOUT_S) as subscriber:
+        small, other = cluster.first.nodes[0], cluster.shards[1].nodes[0]
+        subscriber.call("SUBSCRIBE", "news")
+        wait_for(lambda: small.call("PUBLISH", "news", "first") == 1, what="the subscription to be known")
+        other.pause()
+        try:
+            flood(small, 4, Client.encode("PUBLISH", "news", b"m" * 100000) * 150)
+        finally:
+            other.resume()
+
+
+@test
+def clients_that_may_not_be_evicted_leave_a_node_alive() -> None:
+    with full_nodes([96]) as (node,), contextlib.ExitStack() as stack:
+        modest, *greedy = (stack.enter_context(node.client(TIMEOUT_S)) for _ in range(60))
+        modest.call("CLIENT", "NO-EVICT", "ON")
+        for client in greedy:
+            with contextlib.suppress(ConnectionError, EOFError):
+                client.pipeline([("CLIENT", "NO-EVICT", "ON"), ("MULTI",), *[("SET", "queued", b"v" * 100000)] * 10])
+        node.check_alive()
+        expect_equal(modest.call("SET", "key", 1), "OK", "the reply to the smallest client")
