@@ -210,6 +210,8 @@ struct replica_windows {
      * (entries/declined.h). Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
     bool (*can_apply)(void *ctx, const void *data, size_t len);
+    /* False if there is no memory to go on loading a snapshot, in which this node is no voter. Optional. */
+    bool (*can_load)(void *ctx, bool is_start);
     void *ctx;
     /* private */
     struct replica *first;

@@ -222,6 +222,7 @@ void replica_install_begin(struct replica *r, uint64_t index, uint64_t term)
                                                .index = index,
                                                .term = term,
                                                .off_loop = true,
+                                               .has_memory = replica_may_load,
                                                .needs_memory = needs_memory_cb,
                                                .done = loaded_cb,
                                                .ctx = r};

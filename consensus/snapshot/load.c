@@ -20,6 +20,8 @@
 /* Bytes of payload per slice: a few milliseconds of work. Off the loop the thread is shared with decompression. */
 #define SLICE_BYTES (1u << 20)
 #define WORK_BYTES (256u << 10)
+/* The memory of a displaced dataset is given back while the new one loads, so the first slices don't ask for any. */
+#define UNASKED_BYTES (8u << 20)
 
 enum step { STEP_BEGIN, STEP_MEMORY, STEP_FEED, STEP_FINISH };
 
@@ -34,7 +36,7 @@ struct replica_load {
     bool file_good; /* the reader has found the whole file good */
     bool finished;  /* `done` was called */
     bool closing;
-    uint64_t start_us;
+    uint64_t start_us, fed_bytes;
     struct env_timer timer;
 
     /* While `working` these belong to the other thread, otherwise to the loop. */
@@ -80,6 +82,14 @@ static void end_damaged(struct replica_load *load, const char *what)
     end(load, SNAPSHOT_DAMAGED, load->error);
 }
 
+static void end_without_memory(struct replica_load *load)
+{
+    (void)snprintf(load->error, sizeof load->error,
+                   "this node has too little memory for the data, which takes more than %llu MB",
+                   (unsigned long long)(load->end->payload_bytes >> 20));
+    end(load, SNAPSHOT_NO_MEMORY, load->error);
+}
+
 /* One step of the work of the state machine: on another thread (`off_loop`), or on the loop. */
 static void work(struct replica_load *load)
 {
@@ -115,6 +125,11 @@ static bool take_result(struct replica_load *load)
     if (load->step == STEP_FEED) {
         if (!load->ok) {
             end_damaged(load, load->config.fsm->load_error(load->load));
+            return false;
+        }
+        load->fed_bytes += load->len;
+        if (load->fed_bytes > UNASKED_BYTES && !load->config.has_memory(load->config.ctx, load->meta)) {
+            end_without_memory(load);
             return false;
         }
         snapshot_reader_consume(load->reader, load->len);
@@ -230,10 +245,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
     load->end = end_;
     load->load = load->config.fsm->load_begin(load->config.fsm->ctx, end_->payload_bytes);
     if (load->load == NULL) {
-        (void)snprintf(load->error, sizeof load->error,
-                       "this node has too little memory for the data, which takes more than %llu MB",
-                       (unsigned long long)(end_->payload_bytes >> 20));
-        end(load, SNAPSHOT_NO_MEMORY, load->error);
+        end_without_memory(load);
     } else if (load->config.needs_memory != NULL) { /* called by the reader: defer the callback */
         load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
     } else {

@@ -161,6 +161,7 @@ static enum replica_status begin(struct replica *r, const char **error)
                                                .digest_formula = replica_digests_formula(r),
                                                .index = info->index,
                                                .term = info->term,
+                                               .has_memory = replica_may_load,
                                                .done = done_cb,
                                                .ctx = r};
     replica_print(r, 2, "loading the snapshot at entry %llu, %llu bytes", (unsigned long long)info->index,

@@ -232,27 +232,49 @@ def clients_that_may_not_be_evicted_do_not_hold_up_a_commit() -> None:
     expect_followers_make_room("ON")
 
 
-@test
-def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
+@contextlib.contextmanager
+def small_learner(ulimit: str = ":") -> Iterator[tuple[Node, Node]]:
+    """Gives the leader and a learner of 96 MB."""
     need_real_sizes()
     with memory_cgroups([2048, 2048, 96]) as wrapper:
-        no_swap = f'case " $* " in *"/node-3 "*) ulimit -v {430 * 1024};; esac; '
-        with limited(Cluster(3, flags=FLAGS), no_swap + wrapper) as cluster:
+        cluster = Cluster(3, flags=[*FLAGS, "--max-entry-size", "32mb"])
+        with limited(cluster, f'case " $* " in *"/node-3 "*) {ulimit};; esac; {wrapper}'):
             small = cluster.nodes[2]
             if cluster.leader() is small:
                 run("transfer", 1, "--addr", addr(cluster))
             run("member", "demote", 3, "--addr", addr(cluster))
             leader = cluster.leader()
             wait_for(lambda: int(leader.info("memory")["maxmemory"]) > 96 * MIB, what="the learner's bound to go")
-            keys = itertools.count()
-            while account(small, "used") < 80 * MIB:
-                for _ in range(4):
-                    leader.call("SETRANGE", next(keys), 500000, "x")
-                cluster.wait_converged()
-            expect_equal(leader.call("DEL", LARGEST), 0, "the reply")
-            cluster.wait_converged()
-            wait_log(small, "loading the snapshot")
-            expect("out of memory" not in small.log_text(), "a link has ended")
+            yield leader, small
+
+
+@test
+def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
+    with small_learner(f"ulimit -v {430 * 1024}") as (leader, small):
+        keys = itertools.count()
+        while account(small, "used") < 68 * MIB:
+            for _ in range(4):
+                leader.call("SETRANGE", next(keys), 500000, "x")
+            leader.cluster.wait_converged()
+        expect_equal(leader.call("DEL", LARGEST * 2), 0, "the reply")
+        leader.cluster.wait_converged()
+        wait_log(small, "loading the snapshot")
+        expect("out of memory" not in small.log_text(), "a link has ended")
+
+
+@test
+def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
+    """The keys are small, so the snapshot is smaller than the learner's memory."""
+    with small_learner() as (leader, small), leader.client(TIMEOUT_S) as client:
+        for batch in range(1300):
+            client.call("MSET", *[word for i in range(1000) for word in (f"key:{batch}:{i}", f"{i:040}")])
+        wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
+                 what="a snapshot to be given up", check=small.check_alive)
+        wait_for(lambda: "learner-memory" in warnings(leader), what="the warning")
+        expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the learner")
+        leader.call("FLUSHALL")
+        expect_same_content(leader.cluster)
+        wait_for(lambda: "learner-memory" not in warnings(leader), what="the warning to end")
 
 
 @test

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
+#include "cmd/lockstepd/node/limits/buffers.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
@@ -335,10 +336,12 @@ const struct memory_budget *node_budget(const struct node *node)
     return &none;
 }
 
-bool node_declines_entries(const struct node *node)
+const struct node_buffers *node_buffers(const struct node *node)
 {
+    static const struct node_buffers none;
+
     (void)node;
-    return false;
+    return &none;
 }
 
 const struct tiering *node_tiering(const struct node *node)

@@ -140,6 +140,12 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
     (void)executor;
     return 0;
 }
+bool replica_is_voter(const struct replica *replica)
+{
+    (void)replica;
+    return true;
+}
+
 bool replica_is_leader(const struct replica *replica)
 {
     (void)replica;

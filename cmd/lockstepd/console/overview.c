@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
+#include "cmd/lockstepd/node/limits/buffers.h"
 #include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/tier/tiering.h"
@@ -104,7 +105,8 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
 
     troubles |= of_scratch[node_tiering(s->owner->node)->state];
     troubles |= host_has_data_in_memory() ? TROUBLE_DATA_IN_MEMORY : 0u;
-    troubles |= node_declines_entries(s->owner->node) ? TROUBLE_DECLINES : 0u;
+    troubles |= node_buffers(s->owner->node)->declined_bytes != 0 ? TROUBLE_DECLINES : 0u;
+    troubles |= node_buffers(s->owner->node)->is_outgrown ? TROUBLE_OUTGROWN : 0u;
     troubles |= shards_refuse_keys(s->owner->shards) ? TROUBLE_REFUSES_KEYS : 0u;
     troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {

@@ -124,8 +124,21 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
     finder_raise_maxmemory(f, w);
 }
 
+static void warn_of_learner(struct finder *f, const struct state_node *node)
+{
+    struct warning *w = add(f, WARNING_NORMAL, "learner-memory", node->id);
+
+    title(w, "The data is too large for the memory of learner %s.", node->name.text);
+    explain(w, "Only voters limit the data. Before its memory is full, the learner stops applying the log, and "
+               "forwards reads. It takes a snapshot once the data fits again.");
+    step(w, "Give it as much memory as the voters have, or delete keys.", NULL, NULL);
+}
+
 void finder_check_entries(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
+    if ((troubles & TROUBLE_OUTGROWN) != 0) {
+        warn_of_learner(f, node);
+    }
     if ((troubles & TROUBLE_DECLINES) == 0) {
         return;
     }

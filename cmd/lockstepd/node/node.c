@@ -775,9 +775,9 @@ const struct memory_budget *node_budget(const struct node *node)
     return &node->memory.budget;
 }
 
-bool node_declines_entries(const struct node *node)
+const struct node_buffers *node_buffers(const struct node *node)
 {
-    return node->memory.buffers.declined_bytes != 0;
+    return &node->memory.buffers;
 }
 
 const struct tiering *node_tiering(const struct node *node)

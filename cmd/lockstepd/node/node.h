@@ -121,8 +121,8 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
 const struct memory_budget *node_budget(const struct node *node);
 /* Returns the state of tiering (tier/tiering.h), which is all zeros without `tier-dir`. */
 const struct tiering *node_tiering(const struct node *node);
-/* True if some group has lately declined an entry for lack of memory. */
-bool node_declines_entries(const struct node *node);
+/* Returns what the node has declined for lack of memory (limits/buffers.h). */
+const struct node_buffers *node_buffers(const struct node *node);
 struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);

@@ -11,6 +11,11 @@
 #define CHECK_MS 1000u
 /* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
 #define DECLINED_MS 10000u
+/* The buffers for loading a snapshot, and with some slack, those for receiving and loading one. */
+#define READER_BYTES ((uint64_t)8 * 1024 * 1024)
+#define TRANSFER_BYTES ((uint64_t)20 * 1024 * 1024)
+/* What a load may add between two checks. */
+#define START_MARGIN_BYTES ((uint64_t)6 * 1024 * 1024)
 
 static uint64_t used_bytes(struct node_memory *m)
 {
@@ -70,6 +75,75 @@ static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
     return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, node_memory_calm(m) + spare / 2));
 }
 
+/* --- Data that outgrows a learner --------------------------------------------------------------------------------- */
+
+/* True if the limit of the data takes no account of this node's memory. */
+static bool votes_nowhere(const struct node_memory *m)
+{
+    bool votes = false;
+
+    for (unsigned i = 0; i < node_groups(m->node) && !votes; i++) {
+        votes = replica_is_voter(group_replica(node_group(m->node, i)));
+    }
+    return !votes;
+}
+
+/* True if a learner has more data in memory than it would allow as a voter. */
+static bool is_outgrown(const struct node_memory *m)
+{
+    const uint64_t bound = m->members.own.bytes * m->budget.n_groups;
+    uint64_t bytes = 0;
+
+    if (!votes_nowhere(m)) {
+        return false;
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        const struct store *store = group_store(node_group(m->node, i));
+        bytes += saturating_sub(store_resident_memory(store, false), store_cold_memory(store));
+    }
+    return bytes > bound + bound / 8;
+}
+
+/* What a learner leaves free when it applies entries. */
+static uint64_t learner_margin(const struct node_memory *m)
+{
+    return max_u64(m->budget.bytes / 16, TRANSFER_BYTES);
+}
+
+static bool leaves(struct node_memory *m, uint64_t margin)
+{
+    const uint64_t fatal = m->account.fatal_bytes;
+
+    return account_reserve_below(&m->account, 0, fatal - min_u64(margin, fatal / 2));
+}
+
+/* A snapshot is installed only if the learner can then go on. At a start, any data that fits is loaded. */
+static bool can_load_cb(void *ctx, bool is_start)
+{
+    struct node_memory *m = ctx;
+    const bool can = !votes_nowhere(m) || leaves(m, is_start ? START_MARGIN_BYTES : learner_margin(m) - READER_BYTES);
+
+    m->buffers.has_refused_load |= !can;
+    return can;
+}
+
+static void check_learner(struct node_memory *m)
+{
+    struct node_buffers *b = &m->buffers;
+    const bool was_outgrown = b->is_outgrown;
+    bool lacks_dataset = false;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        lacks_dataset = lacks_dataset || replica_lacks_dataset(group_replica(node_group(m->node, i)));
+    }
+    b->has_refused_load = b->has_refused_load && lacks_dataset;
+    b->is_outgrown = b->has_refused_load || (lacks_dataset && was_outgrown) || is_outgrown(m);
+    if (b->is_outgrown && !was_outgrown) {
+        node_log(m->node, 1,
+                 "the data is too large for the memory of this learner: give it as much as the voters have");
+    }
+}
+
 /* --- Entries that can't be swapped -------------------------------------------------------------------------------- */
 
 /* Returns NULL if `needed` more bytes keep the process within `most`, or if the copies of the entry can be swapped.
@@ -127,6 +201,9 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
     struct node_memory *m = ctx;
     const uint64_t bytes = store_join_bytes(data, len);
 
+    if (is_outgrown(m) && !leaves(m, learner_margin(m))) {
+        return false;
+    }
     return bytes < SWAPPABLE_BYTES_MIN ||
            note_entry(m, bytes, why_declined(m, bytes, bytes, m->account.limit_bytes), false);
 }
@@ -146,6 +223,7 @@ void node_buffers_start(struct node_memory *m)
     swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
+    m->windows.can_load = can_load_cb;
     m->windows.ctx = m;
 }
 
@@ -160,6 +238,7 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
         return;
     }
     b->check_ms = now_ms + CHECK_MS;
+    check_learner(m);
     const uint64_t most = traffic_bytes_max(m->budget.n_groups);
     const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
     const char *why = is_small ? why_not_swapped(m, most) : NULL;
