@@ -199,7 +199,7 @@ enum replica_founding {
 enum replica_arrival {
     REPLICA_UNCOMMITTED,
     REPLICA_COMMITTED,
-    REPLICA_COMMITTED_AHEAD /* and earlier entries are not applied yet, so the dataset may be about to grow */
+    REPLICA_COMMITTED_AHEAD /* and earlier entries, or large ones of other groups, are not applied yet */
 };
 
 /* Flow control that the replicas of one process share (entries/window.h). Starts as zeros. */
@@ -217,6 +217,9 @@ struct replica_windows {
     struct replica *first;
     uint64_t tickets;
 };
+
+/* Returns the bytes of the large entries that these replicas have stored, and are about to apply. */
+uint64_t replica_windows_due_bytes(const struct replica_windows *windows);
 
 struct replica_config {
     uint64_t id;         /* this node's id, which must not be 0 */

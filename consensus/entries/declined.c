@@ -1,6 +1,12 @@
 #include "consensus/entries/declined.h"
 
+#include "base/number.h"
+#include "base/swappable.h"
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
+
+/* How many of a group's next entries count for replica_windows_due_bytes. */
+#define DUE_ENTRIES_MAX 1024u
 
 static bool note(struct replica *r, uint64_t index, bool is_taken)
 {
@@ -10,12 +16,40 @@ static bool note(struct replica *r, uint64_t index, bool is_taken)
     return is_taken;
 }
 
+static uint64_t due_bytes(const struct replica *r)
+{
+    if (r->dead || !r->started || replica_awaits_snapshot(r) || replica_apply_is_paused(r)) {
+        return 0;
+    }
+    const uint64_t first = max_u64(replica_apply_completed(r) + 1, wal_first(r->log.wal));
+    const uint64_t last = min_u64(min_u64(r->log.commit, wal_last(r->log.wal)), first + DUE_ENTRIES_MAX);
+    uint64_t bytes = 0;
+
+    for (uint64_t index = first; index <= last; index++) {
+        const uint32_t len = wal_len_of(r->log.wal, index);
+        bytes += len >= SWAPPABLE_BYTES_MIN ? len : 0;
+    }
+    return bytes;
+}
+
+uint64_t replica_windows_due_bytes(const struct replica_windows *w)
+{
+    uint64_t bytes = 0;
+
+    for (const struct replica *r = w->first; r != NULL; r = r->window.next) {
+        bytes += due_bytes(r);
+    }
+    return bytes;
+}
+
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed)
 {
     const struct replica_windows *w = r->config.windows;
-    const enum replica_arrival arrival = !is_committed                ? REPLICA_UNCOMMITTED
-                                         : r->apply.index + 1 < index ? REPLICA_COMMITTED_AHEAD
-                                                                      : REPLICA_COMMITTED;
+    const bool is_ahead =
+        r->apply.index + 1 < index || (w != NULL && bytes >= SWAPPABLE_BYTES_MIN && replica_windows_due_bytes(w) > 0);
+    const enum replica_arrival arrival = !is_committed ? REPLICA_UNCOMMITTED
+                                         : is_ahead    ? REPLICA_COMMITTED_AHEAD
+                                                       : REPLICA_COMMITTED;
     const bool is_taken = w == NULL || w->can_store == NULL || w->can_store(w->ctx, bytes, arrival);
 
     /* An entry that came too early may still fit, so it is no reason for a snapshot yet. */

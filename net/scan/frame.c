@@ -17,6 +17,7 @@
 
 #define MAGIC_0 'L'
 #define MAGIC_1 'K'
+#define PAGE_BYTES 4096u
 /* Between frames a reader keeps a buffer of at most this size. */
 #define KEEP_BYTES_MAX (512u * 1024)
 
@@ -140,6 +141,14 @@ static size_t frame_missing(const struct frame_reader *r)
     return whole > r->end ? whole - r->end : 0;
 }
 
+/* Makes the pages of a large buffer resident. Otherwise all links could be granted the same free memory. */
+static void occupy(struct frame_reader *r)
+{
+    for (size_t at = r->end; r->capacity >= REFUSABLE_BYTES_MIN && at < r->capacity; at += PAGE_BYTES) {
+        r->data[at] = 0;
+    }
+}
+
 enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char **space, size_t *len)
 {
     reader_compact(r);
@@ -166,6 +175,7 @@ enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char *
             assert((uintptr_t)data % FRAME_ALIGN == 0);
             r->data = data;
             r->capacity = goal;
+            occupy(r);
         }
     }
     *space = r->data + r->end;

@@ -69,6 +69,7 @@ static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
     struct node_memory *m = ctx;
     const uint64_t spare = m->budget.bytes / 16;
 
+    bytes += m->members.own.lacks_swap ? replica_windows_due_bytes(&m->windows) : 0; /* their data can't wait */
     if (queued > spare) {
         return account_reserve_below(&m->account, bytes + data_growth(m), m->budget.bytes - 2 * spare);
     }
@@ -178,7 +179,7 @@ static bool note_entry(struct node_memory *m, uint64_t bytes, const char *why, b
 /* Leaders may have taken an entry while this node could swap, or before it joined, and they don't know what its clients
  * hold. The frame is one copy, and in memory already. The data usually takes its place, which the node counts on only
  * if a commit may depend on it. An entry that is stored can't be declined any more. So until the node has applied the
- * earlier ones, it takes only an entry that would fit beside the most data. */
+ * earlier ones, it takes only an entry that would fit beside the most data, and beside another copy of those. */
 static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival)
 {
     struct node_memory *m = ctx;
@@ -189,7 +190,7 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
     const uint64_t needed = (TRAFFIC_COPIES - (arrival == REPLICA_UNCOMMITTED ? 2 : 1)) * bytes;
     const uint64_t most = traffic_ceiling(&m->account);
     if (arrival == REPLICA_COMMITTED_AHEAD) {
-        return why_declined(m, bytes, needed + data_growth(m), most) == NULL;
+        return why_declined(m, bytes, needed + data_growth(m) + replica_windows_due_bytes(&m->windows), most) == NULL;
     }
     return note_entry(m, bytes, why_declined(m, bytes, needed, most), arrival == REPLICA_UNCOMMITTED);
 }
