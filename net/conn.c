@@ -34,6 +34,15 @@ static void conn_refuse(struct server *server, const struct server_port *port, i
     (void)close(fd);
 }
 
+static void free_output(struct conn *conn)
+{
+    resp_buffer_fini(&conn->unencoded);
+    outgoing_fini(&conn->output);
+    if (transport_has_stopped(&conn->transport)) {
+        outgoing_fini(&conn->transport.lent);
+    }
+}
+
 /* Ends the session and frees the buffers. The connection itself stays until its transport has left. */
 static void conn_depart(struct conn *conn)
 {
@@ -50,11 +59,7 @@ static void conn_depart(struct conn *conn)
     }
     resp_reader_free(conn->reader);
     conn->reader = NULL;
-    resp_buffer_fini(&conn->unencoded);
-    outgoing_fini(&conn->output);
-    if (transport_has_stopped(&conn->transport)) {
-        outgoing_fini(&conn->transport.lent);
-    }
+    free_output(conn);
 }
 
 void server_release_departing(struct server *server)
@@ -62,6 +67,19 @@ void server_release_departing(struct server *server)
     while (server->departing_bytes > DEPARTING_BYTES_MAX) {
         server->released_iteration = server->iteration.number;
         conn_depart(LIST_OWNER(server->departing.next, struct conn, ready));
+    }
+}
+
+void server_free_lost_output(struct server *server)
+{
+    for (struct list *l = server->departing.next; l != &server->departing; l = l->next) {
+        struct conn *conn = LIST_OWNER(l, struct conn, ready);
+        server->released_iteration = server->iteration.number;
+        if (!conn->held) {
+            free_output(conn);
+            conn->unencoded.failed = conn->output.bytes.failed =
+                true; /* for an owner that is in the middle of a reply */
+        }
     }
 }
 

@@ -136,6 +136,9 @@ void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
 /* Calls `crowded` if the connections exceed that limit. Otherwise it is called only when one of them grows. */
 void server_check_memory(struct server *server);
+/* Frees the output of connections that are closing. Otherwise they keep it until the owner's callbacks have returned.
+ */
+void server_free_lost_output(struct server *server);
 void server_set_threads_always(struct server *server, bool always);
 /* Close all connections. When nothing is left on the loop, calls `closed` and frees the server. */
 void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);

@@ -1,8 +1,10 @@
-/* Makes the blocks of node/limits/swap.h a part of the heap, so that whoever gets an entry can free it without knowing
- * where it lies. The linker sends the program's calls of `free` and `realloc` here. A program without this file gets no
- * such blocks, and is refused none (base/refusable.h). Any thread. */
+/* The linker sends the program's calls of malloc and its kin here. They count for the account (util/account.h), and the
+ * blocks of node/limits/swap.h become a part of the heap, so that whoever gets an entry can free it without knowing
+ * where it lies. A program without this file gets no such blocks, and is refused none (base/refusable.h). Any thread.
+ */
 #include "base/swappable.h"
 #include "cmd/lockstepd/node/limits/swap.h"
+#include "cmd/lockstepd/util/account.h"
 
 void *swap_block_new(size_t bytes)
 {
@@ -22,7 +24,21 @@ static bool may_be_mapped(const void *address)
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 void __real_free(void *address);
+void *__real_malloc(size_t bytes);
+void *__real_calloc(size_t n, size_t bytes);
 void *__real_realloc(void *address, size_t bytes);
+
+__attribute__((used)) void *__wrap_malloc(size_t bytes)
+{
+    account_allocated_bytes += bytes;
+    return __real_malloc(bytes);
+}
+
+__attribute__((used)) void *__wrap_calloc(size_t n, size_t bytes)
+{
+    account_allocated_bytes += n * bytes;
+    return __real_calloc(n, bytes);
+}
 
 static __attribute__((noinline)) void free_aligned(void *address)
 {
@@ -57,6 +73,7 @@ static __attribute__((noinline)) void *realloc_aligned(void *address, size_t byt
 
 __attribute__((used)) void *__wrap_realloc(void *address, size_t bytes)
 {
+    account_allocated_bytes += bytes;
     return may_be_mapped(address) ? realloc_aligned(address, bytes) : __real_realloc(address, bytes);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -175,7 +175,7 @@ static size_t kept_bytes(const struct exec_kept *kept)
 static inline void drop_kept(struct exec_request *request)
 {
     if (request->kept != NULL) {
-        request->session->kept_bytes -= request->state == EXEC_DONE ? kept_bytes(request->kept) : 0;
+        request->session->executor->queues.kept_bytes -= request->state == EXEC_DONE ? kept_bytes(request->kept) : 0;
         reply_record_fini(&request->kept->record);
         resp_buffer_fini(&request->kept->rendered);
         free(request->kept);
@@ -190,11 +190,11 @@ const char *queue_reply_lost(const struct exec_request *request)
 
 struct store_reply *queue_keep_reply(struct exec_request *request)
 {
-    const struct exec_session *s = request->session;
+    const struct executor *ex = request->session->executor;
 
     assert(request->kept == NULL);
     request->kept =
-        account_reserve(s->executor->config.account, s->kept_bytes, 0) ? calloc(1, sizeof *request->kept) : NULL;
+        account_reserve(ex->config.account, ex->queues.kept_bytes, 0) ? calloc(1, sizeof *request->kept) : NULL;
     if (request->kept == NULL) {
         request->error = queue_reply_lost(request);
         return NULL;
@@ -353,7 +353,7 @@ static inline void set_done(struct exec_request *request, enum exec_outcome outc
         drop_kept(request);
         request->error = queue_reply_lost(request);
     } else if (kept != NULL) {
-        request->session->kept_bytes += kept_bytes(kept);
+        request->session->executor->queues.kept_bytes += kept_bytes(kept);
     }
     request->outcome = (uint8_t)outcome;
     set_state(request, EXEC_DONE);

@@ -36,6 +36,7 @@ struct queues {
     struct list waiting;         /* sessions whose first request is parked, except for a turn or a closed connection */
     uint64_t wake_us;            /* the earliest deadline of a parked request; UINT64_MAX: none */
     uint64_t record_bytes;       /* size of the records of all requests */
+    uint64_t kept_bytes;         /* size of the replies that wait for earlier requests of their sessions */
     uint64_t remote_bytes;       /* size of the records of forwarded requests */
     uint64_t large_remote_bytes; /* the part of `remote_bytes` in records above BUDGET_SMALL_BYTES */
     uint64_t outstanding;        /* requests in all queues */

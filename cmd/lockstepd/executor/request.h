@@ -122,7 +122,6 @@ struct exec_session {
     struct list queue;       /* requests that have not ended, oldest first */
     struct list link;        /* in queues.due, queues.waiting, or another session's `waiters` */
     uint64_t away, parked;   /* numbers of requests in flight, and of parked ones (queue.h) */
-    size_t kept_bytes;       /* size of the replies that wait for earlier requests */
     struct exec_route route; /* the route of the requests in flight */
     uint64_t progress_us;    /* when it last had a turn, or a request was parked for its own long query */
     /* fairness/scheduler.c */

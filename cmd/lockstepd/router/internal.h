@@ -214,6 +214,8 @@ unsigned coordinators_choose(struct routed *r);
 
 /* Copy the request into `body`. Returns NULL, or an error. */
 const char *routed_copy_body(struct routed *r, const struct store_request *in);
+/* Call when a reply is complete. Makes its buffer fail if the node has no memory to keep it. */
+void router_check_reply(const struct router_queue *q, struct resp_buffer *reply);
 void routed_drop_body(struct routed *r);
 /* Decodes the request into `*in`, valid until the next call. Gives `*words` (free). Returns false if out of memory. */
 bool routed_read(const struct routed *r, struct store_request *in, struct iovec **words);

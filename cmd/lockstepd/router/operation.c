@@ -55,9 +55,12 @@ static bool go_on_cb(struct exec_request *request)
 static void end_cb(struct exec_request *request)
 {
     struct subrequest *sub = (struct subrequest *)request;
-    struct iovec reply = {sub->reply.data, sub->reply.len};
     char lost[sizeof ERROR_UNKNOWN + sizeof ERROR_NO_MEMORY];
 
+    if (sub->operation != NULL) {
+        router_check_reply(sub->operation->queue, &sub->reply);
+    }
+    struct iovec reply = {sub->reply.data, sub->reply.len};
     if (sub->reply.failed) {
         (void)snprintf(lost, sizeof lost, "-%s\r\n",
                        exec_may_change(request->command) ? ERROR_UNKNOWN : ERROR_NO_MEMORY);

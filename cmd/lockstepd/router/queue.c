@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/router/internal.h"
+#include "cmd/lockstepd/util/account.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -71,8 +72,18 @@ void routed_set_state(struct routed *r, enum routed_state state)
     }
 }
 
+void router_check_reply(const struct router_queue *q, struct resp_buffer *reply)
+{
+    if (reply->len > 0 && !q->is_closed &&
+        !account_keeps_reply(node_config(q->router->config.node)->account, reply->len)) {
+        resp_buffer_fini(reply);
+        reply->failed = true;
+    }
+}
+
 static void set_done(struct routed *r, enum exec_outcome outcome, const char *error)
 {
+    router_check_reply(r->queue, &r->reply);
     r->outcome = outcome;
     r->error = !r->reply.failed ? error : r->may_change ? ERROR_UNKNOWN : ERROR_NO_MEMORY;
     routed_set_state(r, ROUTED_DONE);

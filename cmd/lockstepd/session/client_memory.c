@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 #include "cmd/lockstepd/session/watch.h"
+#include "cmd/lockstepd/util/account.h"
 
 size_t client_memory_bytes(const void *session)
 {
@@ -73,4 +74,20 @@ void client_memory_evict(void *ctx)
     if (owner->config->maxmemory_clients_exempt != 0) {
         evict_above(owner, owner->config->maxmemory_clients_exempt, true);
     }
+}
+
+void client_memory_recount(struct sessions *owner)
+{
+    if (!account_is_short(owner->config->account)) {
+        return;
+    }
+    for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
+        if (s->remote != NULL) {
+            remote_count_memory(s->remote);
+        } else {
+            conn_count(s->conn);
+        }
+    }
+    server_check_memory(node_server(owner->node));
+    server_free_lost_output(node_server(owner->node));
 }

@@ -1,10 +1,16 @@
 /* Bounds the memory of all clients together: their unfinished requests, transactions, and replies that they have not
  * taken. Above the limit the node disconnects the client that holds most, then the next one, as Redis does with
- * maxmemory-clients. Clients that have sent CLIENT NO-EVICT stay. Loop thread only. */
+ * maxmemory-clients. Clients that have sent CLIENT NO-EVICT go only as the last resort. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
 
 #include <stddef.h>
+
+struct sessions;
+
+/* Call when the account is stale. A client is usually counted once in a loop iteration, and all may grow within one.
+ * So if memory is short, this counts all of them now. It may close any connection. */
+void client_memory_recount(struct sessions *owner);
 
 /* These implement callbacks of server_config. */
 size_t client_memory_bytes(const void *session);

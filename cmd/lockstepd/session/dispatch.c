@@ -24,12 +24,19 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
+#define ENDED_PENDING_MAX 16u
+
 /* --- To the executor ---------------------------------------------------------------------------------------------- */
+
+unsigned dispatch_ended_pending_max(const struct session *s)
+{
+    return unanswered_are_many(&s->owner->unanswered) ? 0 : ENDED_PENDING_MAX;
+}
 
 void dispatch_check_load(struct session *s)
 {
     if ((unanswered_are_many(&s->owner->unanswered) || exec_session_must_pause(&s->at->exec, false)) &&
-        s->replies.n_pending > (s->input_ended ? DISPATCH_ENDED_PENDING_MAX : 0)) {
+        s->replies.n_pending > (s->input_ended ? dispatch_ended_pending_max(s) : 0)) {
         session_pause(s, SESSION_PAUSE_BUDGET);
     }
 }

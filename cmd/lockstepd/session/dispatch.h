@@ -6,10 +6,6 @@
 #include "net/server.h"
 #include "store/command.h"
 
-/* A connection whose input has ended may have so many requests above its user's budget, so that they keep their place
- * before later writes. */
-#define DISPATCH_ENDED_PENDING_MAX 16u
-
 struct call;
 struct command_entry;
 struct session;
@@ -27,6 +23,9 @@ struct client_request {
     unsigned slot;       /* if it is forwarded: the result of store_request_slot */
 };
 
+/* Returns how many requests a connection whose input has ended may have above its user's budget, so that they keep
+ * their place before later writes. None, if memory is short. */
+unsigned dispatch_ended_pending_max(const struct session *session);
 /* Dispatches one request of a session. Implements server_config.request. */
 bool dispatch_request(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
 /* Implements server_config.preview. */

@@ -5,15 +5,13 @@
 #include <string.h>
 
 #include "cmd/lockstepd/session/audit.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/util/account.h"
 #include "store/request_ids.h"
-
-/* About what the session, the router and the executor keep for a small request. */
-#define REQUEST_BYTES ((uint64_t)1536)
 
 /* One command or transaction that the executor has. */
 struct pending {
@@ -205,6 +203,14 @@ void replies_resume(struct session *s)
     }
 }
 
+/* Whatever a client makes the node allocate begins or ends with a request. */
+static inline void check_memory(struct sessions *owner)
+{
+    if (account_is_stale(owner->config->account)) {
+        client_memory_recount(owner);
+    }
+}
+
 static void end_cb(struct exec_request *request)
 {
     struct pending *p = (struct pending *)request;
@@ -250,6 +256,7 @@ static void end_cb(struct exec_request *request)
         write_after(s, p);
     }
     pending_free(&s->owner->spare, p);
+    check_memory(s->owner);
     if (s->paused != 0) {
         unpause_if_drained(s);
     }
@@ -264,10 +271,11 @@ static void count_request(struct sessions *owner)
 {
     struct unanswered *u = &owner->unanswered;
 
+    check_memory(owner);
     u->n++;
     if (++u->n_unasked == 0) {
-        u->is_refused = u->n > UNANSWERED_MIN &&
-                        !account_grants(owner->config->account, u->n * REQUEST_BYTES, UINT8_MAX * REQUEST_BYTES);
+        const uint64_t held = 2 * u->n * ACCOUNT_REQUEST_BYTES; /* they may take their memory only later */
+        u->is_refused = u->n > UNANSWERED_MIN && !account_grants(owner->config->account, held, 0);
     }
 }
 

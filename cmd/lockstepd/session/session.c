@@ -199,7 +199,7 @@ bool session_eof(void *data, struct conn *conn)
     }
     forward_input_ended(s);
     hang_up_watch(s);
-    if (s->replies.n_pending <= DISPATCH_ENDED_PENDING_MAX) {
+    if (s->replies.n_pending <= dispatch_ended_pending_max(s)) {
         session_unpause(s, SESSION_PAUSE_BUDGET);
     }
     if (s->wait != NULL && !session_forwards(s) && s->routing != NULL) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/number.h"
+#include "base/refusable.h"
 
 /* Measuring memory takes some microseconds, so it is repeated only after this many bytes and this part of the free
  * memory, or after this much time. */
@@ -17,10 +18,18 @@
  * take more than the data and the client's buffer, which is free by then. */
 #define LEADER_COPIES 3u
 
+thread_local uint64_t account_allocated_bytes;
+
+static uint64_t unmeasured_max(const struct account *a)
+{
+    return max_u64(UNMEASURED_BYTES, account_free(a) / UNMEASURED_PART);
+}
+
 static void measure(struct account *a)
 {
     a->used_bytes = a->measure(a->ctx);
     a->granted_bytes = 0;
+    a->due_bytes = account_allocated_bytes + unmeasured_max(a);
     a->is_trimmed = a->is_trimmed && a->used_bytes < a->trimmed_bytes + a->limit_bytes / TRIMMED_PART;
     a->interpreters.bytes_max = saturating_sub(a->limit_bytes + a->interpreters.bytes, a->used_bytes) / 2;
     if (a->measured != NULL) {
@@ -69,6 +78,12 @@ static bool make_free(struct account *a, uint64_t needed)
     return true;
 }
 
+bool account_is_short(struct account *a)
+{
+    measure(a);
+    return !make_free(a, a->limit_bytes / 16);
+}
+
 /* An interpreter collects its garbage only a little above its limit. So less than it holds needs to be free here. */
 void account_reclaim(struct account *a)
 {
@@ -87,8 +102,7 @@ bool account_grants(struct account *a, uint64_t held, uint64_t more)
     if (a == NULL || held + more < ACCOUNT_LARGE_BYTES) {
         return true;
     }
-    if (a->granted_bytes + more > max_u64(UNMEASURED_BYTES, account_free(a) / UNMEASURED_PART) ||
-        needed > account_free(a)) {
+    if (a->granted_bytes + more > unmeasured_max(a) || account_is_stale(a) || needed > account_free(a)) {
         measure(a);
     }
     if (!make_free(a, needed)) {
@@ -145,6 +159,15 @@ bool account_reserve_below(struct account *a, uint64_t bytes, uint64_t most)
     }
     a->refusals += exceeds(a->used_bytes + bytes, most);
     return !exceeds(a->used_bytes + bytes, most);
+}
+
+bool account_keeps_reply(struct account *a, size_t bytes)
+{
+    if (a == NULL || bytes <= ACCOUNT_REQUEST_BYTES || bytes >= REFUSABLE_BYTES_MIN || a->fatal_bytes == 0 ||
+        (!account_is_stale(a) && account_free(a) > 0)) {
+        return true;
+    }
+    return account_reserve_below(a, 0, a->limit_bytes + saturating_sub(a->fatal_bytes, a->limit_bytes) / 4);
 }
 
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)

@@ -19,7 +19,12 @@
 
 #include "store/interpreters.h"
 
+/* About what the session, the router and the executor keep for a small request, if it is split across shards. */
+#define ACCOUNT_REQUEST_BYTES ((uint64_t)4096)
 #define ACCOUNT_LARGE_BYTES ((uint64_t)256 * 1024)
+
+/* What this thread has ever allocated (heap.c). It tells when the balance is due to be measured, whoever has grown. */
+extern thread_local uint64_t account_allocated_bytes;
 
 /* Starts as zeros, with the public members set. */
 struct account {
@@ -47,6 +52,7 @@ struct account {
     uint64_t claimed_bytes; /* the sum of all claims */
     uint64_t refusals;
     /* private */
+    uint64_t due_bytes;         /* the value of account_allocated_bytes from which the last measurement is too old */
     uint64_t granted_bytes;     /* granted since the last measurement */
     bool is_trimmed;            /* trimmed since the last tick, or since a large claim ended */
     uint64_t trimmed_bytes;     /* what the process used after that */
@@ -61,6 +67,13 @@ struct account {
 void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
 /* Takes back lent memory if little is free. Call it in each loop iteration, since data grows without reserving. */
 void account_reclaim(struct account *account);
+/* True if much was allocated since the last measurement. */
+static inline bool account_is_stale(const struct account *account)
+{
+    return account != NULL && account_allocated_bytes > account->due_bytes;
+}
+/* Measures. Returns true if less than a sixteenth of the limit is free, after taking back all that can be. */
+bool account_is_short(struct account *account);
 /* Returns the free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
 
@@ -84,6 +97,9 @@ static inline bool account_holds_many_requests(const struct account *a, bool is_
            (3 * a->medium_bytes > account_free(a) ||
             (is_follower && a->forwarded_max != 0 && 2 * a->waiting_bytes > a->forwarded_max));
 }
+/* True if a finished reply may be kept for later. One that fits what its request has reserved always may, and so may
+ * one that base/refusable.h has granted. Those between may use a quarter of the margin. */
+bool account_keeps_reply(struct account *account, size_t bytes);
 /* The last resort, for work that may use the margin above the account's limit. True if `bytes` more keep the process
  * within `most` bytes, after taking back all that can be. 0 means no bound. Otherwise that counts as a refusal. */
 bool account_reserve_below(struct account *account, uint64_t bytes, uint64_t most);

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 
 /* All nodes share the leader's queue, so the budgets of a follower are 1/FORWARD_PART of its size. */
@@ -100,5 +101,6 @@ bool exec_user_has_leftovers(const struct executor *ex, struct exec_user user)
 {
     const struct share *share = shares_find(&ex->scheduler.shares, user);
 
-    return share != NULL && share->leftover_bytes > ex->config.queue_bytes_max;
+    return share != NULL &&
+           share->leftover_bytes > min_u64(ex->config.queue_bytes_max, account_cache_bytes(ex->config.account) / 2);
 }

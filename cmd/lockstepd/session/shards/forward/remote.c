@@ -550,8 +550,7 @@ static bool is_quiet(const struct remote *r)
     return s == NULL || (s->replies.n_pending == 0 && (s->wait == NULL || s->wait->endless));
 }
 
-/* Updates the session's share of client memory. May evict this session, or others. */
-static void count_memory(struct remote *r)
+void remote_count_memory(struct remote *r)
 {
     if (r->session != NULL && !PLANT(PLANT_REMOTE_UNCOUNTED)) {
         r->carrier.memory =
@@ -583,7 +582,7 @@ static bool work_cb(void *ctx)
     }
     flush_if_idle(r);
     const bool again = take_messages(r);
-    count_memory(r);
+    remote_count_memory(r);
     if (!is_dropped(r) && (!is_ending(r) || !is_quiet(r) || tunnel_awaits_window(r->tunnel))) {
         return again;
     }

@@ -36,6 +36,8 @@ void remotes_tick(struct remotes *remotes);
 
 /* Evicts the client (client_memory.c): drops the unsent replies now, and has the client's node disconnect it. */
 void remote_evict(struct remote *remote);
+/* Updates the session's share of client memory. May evict this session, or others. */
+void remote_count_memory(struct remote *remote);
 /* Returns the tag of the session's latest request, for replies.c. All tries of a blocking command share it. */
 const struct store_tag *remote_tag(const struct remote *remote);
 /* Returns the enum exec_reach of the session's latest request. */
