@@ -5,7 +5,7 @@
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
-/* How many of a group's next entries count for replica_windows_due_bytes. */
+/* How many of a group's next entries count for replica_due_bytes. */
 #define DUE_ENTRIES_MAX 1024u
 
 static bool note(struct replica *r, uint64_t index, bool is_taken)
@@ -16,7 +16,7 @@ static bool note(struct replica *r, uint64_t index, bool is_taken)
     return is_taken;
 }
 
-static uint64_t due_bytes(const struct replica *r)
+uint64_t replica_due_bytes(const struct replica *r)
 {
     if (r->dead || !r->started || replica_awaits_snapshot(r) || replica_apply_is_paused(r)) {
         return 0;
@@ -28,16 +28,6 @@ static uint64_t due_bytes(const struct replica *r)
     for (uint64_t index = first; index <= last; index++) {
         const uint32_t len = wal_len_of(r->log.wal, index);
         bytes += len >= SWAPPABLE_BYTES_MIN ? len : 0;
-    }
-    return bytes;
-}
-
-uint64_t replica_windows_due_bytes(const struct replica_windows *w)
-{
-    uint64_t bytes = 0;
-
-    for (const struct replica *r = w->first; r != NULL; r = r->window.next) {
-        bytes += due_bytes(r);
     }
     return bytes;
 }

@@ -19,6 +19,8 @@ struct replica_declined {
 bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len);
 
 /* Inside consensus/: */
+/* Returns this replica's part of replica_windows_due_bytes. */
+uint64_t replica_due_bytes(const struct replica *r);
 /* True if the leader's entries from `index` on, of so many bytes, may be stored. */
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed);
 /* True if the next entry, which has these bytes, may be applied. */

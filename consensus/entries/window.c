@@ -62,3 +62,13 @@ bool replica_window_admits(struct replica *r, uint64_t destination, uint64_t byt
     *ticket = admits ? 0 : *ticket != 0 ? *ticket : ++w->tickets;
     return admits;
 }
+
+uint64_t replica_windows_due_bytes(const struct replica_windows *w)
+{
+    uint64_t bytes = 0;
+
+    for (const struct replica *r = w->first; r != NULL; r = r->window.next) {
+        bytes += replica_due_bytes(r);
+    }
+    return bytes;
+}

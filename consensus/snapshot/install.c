@@ -188,6 +188,18 @@ static enum message_refusal refusal_of(enum snapshot_status status)
     return status == SNAPSHOT_NO_MEMORY ? MESSAGE_REFUSED_NO_SPACE : MESSAGE_REFUSED_DATASET;
 }
 
+/* True if a start needs no snapshot that is newer than the last one which this node has taken or installed. */
+static bool keeps_own_snapshot(const struct replica *r)
+{
+    const struct snapshot_info *info;
+    bool keeps = r->snapshots.newest.index == 0;
+
+    for (size_t i = 0; !keeps && (info = snapshot_dir_at(r->snapshots.dir, i)) != NULL; i++) {
+        keeps = info->index == r->snapshots.newest.index && info->status == SNAPSHOT_OK;
+    }
+    return keeps && r->snapshots.newest.index < r->install.index;
+}
+
 static void loaded_cb(void *ctx, enum snapshot_status status, const char *error,
                       const struct replica_load_result *result)
 {
@@ -208,6 +220,8 @@ static void loaded_cb(void *ctx, enum snapshot_status status, const char *error,
     replica_print(r, 0, "the snapshot of index %llu can't be loaded: %s", (unsigned long long)in->index, error);
     if (status == SNAPSHOT_DAMAGED) {
         snapshot_dir_mark_bad(r->snapshots.dir, in->index, in->term, status);
+    } else if (status == SNAPSHOT_NO_MEMORY && keeps_own_snapshot(r)) {
+        snapshot_dir_discard(r->snapshots.dir, in->index, in->term); /* the next start would fail to load it, too */
     }
     end(r, refusal_of(status), status == SNAPSHOT_DAMAGED);
 }

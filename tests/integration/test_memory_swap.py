@@ -10,7 +10,7 @@ import os
 import socket
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import privileges
@@ -233,11 +233,11 @@ def clients_that_may_not_be_evicted_do_not_hold_up_a_commit() -> None:
 
 
 @contextlib.contextmanager
-def small_learner(ulimit: str = ":") -> Iterator[tuple[Node, Node]]:
+def small_learner(ulimit: str = ":", flags: Sequence[str] = ()) -> Iterator[tuple[Node, Node]]:
     """Gives the leader and a learner of 96 MB."""
     need_real_sizes()
     with memory_cgroups([2048, 2048, 96]) as wrapper:
-        cluster = Cluster(3, flags=[*FLAGS, "--max-entry-size", "32mb"])
+        cluster = Cluster(3, flags=[*FLAGS, *flags])
         with limited(cluster, f'case " $* " in *"/node-3 "*) {ulimit};; esac; {wrapper}'):
             small = cluster.nodes[2]
             if cluster.leader() is small:
@@ -250,13 +250,13 @@ def small_learner(ulimit: str = ":") -> Iterator[tuple[Node, Node]]:
 
 @test
 def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
-    with small_learner(f"ulimit -v {430 * 1024}") as (leader, small):
+    with small_learner(f"ulimit -v {430 * 1024}", ["--max-entry-size", "48mb"]) as (leader, small):
         keys = itertools.count()
-        while account(small, "used") < 68 * MIB:
+        while account(small, "used") < 52 * MIB:
             for _ in range(4):
                 leader.call("SETRANGE", next(keys), 500000, "x")
             leader.cluster.wait_converged()
-        expect_equal(leader.call("DEL", LARGEST * 2), 0, "the reply")
+        expect_equal(leader.call("DEL", LARGEST * 3), 0, "the reply")
         leader.cluster.wait_converged()
         wait_log(small, "loading the snapshot")
         expect("out of memory" not in small.log_text(), "a link has ended")
@@ -272,6 +272,12 @@ def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
                  what="a snapshot to be given up", check=small.check_alive)
         wait_for(lambda: "learner-memory" in warnings(leader), what="the warning")
         expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the learner")
+        for _ in range(2):
+            small.stop()
+            small.start().wait_up()
+            wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
+                     what="a snapshot to be given up again", check=small.check_alive)
+            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read after a restart")
         leader.call("FLUSHALL")
         expect_same_content(leader.cluster)
         wait_for(lambda: "learner-memory" not in warnings(leader), what="the warning to end")

@@ -140,6 +140,12 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
     (void)executor;
     return 0;
 }
+uint64_t replica_windows_due_bytes(const struct replica_windows *windows)
+{
+    (void)windows;
+    return 0;
+}
+
 bool replica_is_voter(const struct replica *replica)
 {
     (void)replica;

@@ -8,6 +8,7 @@ struct snapshot_entry {
     struct snapshot_info info;
     bool removing;
     bool is_replaced; /* the file is damaged, and a newer one is good */
+    bool is_discarded;
 };
 
 struct snapshot_dir {

@@ -179,7 +179,7 @@ void snapshot_dir_prune(struct snapshot_dir *dir)
     }
     for (size_t i = 0; i < dir->n; i++) {
         struct snapshot_entry *entry = &dir->entries[i];
-        if (good >= (entry->is_replaced ? 1 : dir->keep) &&
+        if ((entry->is_discarded || good >= (entry->is_replaced ? 1 : dir->keep)) &&
             !snapshot_is_used(dir, entry->info.index, entry->info.term, false)) {
             removing_begin(dir, entry, (struct env_disk_req){.op = ENV_DISK_REMOVE, .cb = remove_done_cb});
             return;
@@ -198,6 +198,17 @@ void snapshot_dir_prune_damaged(struct snapshot_dir *dir)
         has_good = has_good || entry->info.status == SNAPSHOT_OK;
     }
     snapshot_dir_prune(dir);
+}
+
+void snapshot_dir_discard(struct snapshot_dir *dir, uint64_t index, uint64_t term)
+{
+    struct snapshot_entry *entry = snapshot_entry_find(dir, index, term);
+
+    if (entry != NULL) {
+        entry->is_discarded = true;
+        entry->info.status = SNAPSHOT_NO_MEMORY;
+        snapshot_dir_prune(dir);
+    }
 }
 
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n)

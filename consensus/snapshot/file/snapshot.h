@@ -293,6 +293,8 @@ void snapshot_use_end(struct snapshot_use *use);
 void snapshot_dir_prune(struct snapshot_dir *dir);
 /* Like snapshot_dir_prune, but also remove the damaged snapshots that are older than a good one. */
 void snapshot_dir_prune_damaged(struct snapshot_dir *dir);
+/* Remove a snapshot that is too large for this node, as soon as it is not in use. It no longer counts as good. */
+void snapshot_dir_discard(struct snapshot_dir *dir, uint64_t index, uint64_t term);
 /* From now on keep `n` good snapshots, at least 1, and prune. A second one helps if the newest is damaged. */
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n);
 #define SNAPSHOT_DIR_KEEP 2u

@@ -89,40 +89,45 @@ static bool votes_nowhere(const struct node_memory *m)
     return !votes;
 }
 
-/* True if a learner has more data in memory than it would allow as a voter. */
+/* Returns the size above which a learner's data is more than it would allow as a voter, grace included. */
+static uint64_t voter_bytes(const struct node_memory *m)
+{
+    return m->members.own.bytes * m->budget.n_groups / 8 * 9;
+}
+
 static bool is_outgrown(const struct node_memory *m)
 {
-    const uint64_t bound = m->members.own.bytes * m->budget.n_groups;
     uint64_t bytes = 0;
 
-    if (!votes_nowhere(m)) {
+    if (m->account.fatal_bytes == 0 || !votes_nowhere(m)) {
         return false;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         const struct store *store = group_store(node_group(m->node, i));
         bytes += saturating_sub(store_resident_memory(store, false), store_cold_memory(store));
     }
-    return bytes > bound + bound / 8;
+    return bytes > voter_bytes(m);
 }
 
-/* What a learner leaves free when it applies entries. */
-static uint64_t learner_margin(const struct node_memory *m)
+/* Returns the memory up to which an outgrown learner applies entries. The rest is for fetching a snapshot, or for its
+ * next start, which reads a whole segment of the log beside the data. */
+static uint64_t learner_ceiling(const struct node_memory *m)
 {
-    return max_u64(m->budget.bytes / 16, TRANSFER_BYTES);
+    const struct config *c = node_config(m->node);
+    const uint64_t segment = max_u64(c->wal_segment_bytes, c->entry_bytes_max);
+    const uint64_t margin = max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment + START_MARGIN_BYTES));
+
+    return m->budget.bytes - min_u64(margin, m->budget.bytes / 2);
 }
 
-static bool leaves(struct node_memory *m, uint64_t margin)
-{
-    const uint64_t fatal = m->account.fatal_bytes;
-
-    return account_reserve_below(&m->account, 0, fatal - min_u64(margin, fatal / 2));
-}
-
-/* A snapshot is installed only if the learner can then go on. At a start, any data that fits is loaded. */
+/* A snapshot is installed if the learner can then go on, or if a voter of its size could hold the data. At a start,
+ * any data that fits is loaded. */
 static bool can_load_cb(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
-    const bool can = !votes_nowhere(m) || leaves(m, is_start ? START_MARGIN_BYTES : learner_margin(m) - READER_BYTES);
+    const uint64_t most = is_start ? saturating_sub(m->budget.bytes, START_MARGIN_BYTES)
+                                   : max_u64(learner_ceiling(m) + READER_BYTES, voter_bytes(m) + TRANSFER_BYTES);
+    const bool can = m->account.fatal_bytes == 0 || !votes_nowhere(m) || account_reserve_below(&m->account, 0, most);
 
     m->buffers.has_refused_load |= !can;
     return can;
@@ -202,7 +207,7 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
     struct node_memory *m = ctx;
     const uint64_t bytes = store_join_bytes(data, len);
 
-    if (is_outgrown(m) && !leaves(m, learner_margin(m))) {
+    if (is_outgrown(m) && !account_reserve_below(&m->account, 0, learner_ceiling(m))) {
         return false;
     }
     return bytes < SWAPPABLE_BYTES_MIN ||
