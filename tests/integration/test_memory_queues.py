@@ -78,6 +78,51 @@ def the_tiny_writes_in_flight_do_not_add_up() -> None:
 
 
 @test
+def the_replies_to_pipelined_writes_do_not_add_up() -> None:
+    with full_nodes([96] * 3) as nodes:
+        nodes[0].call("SET", "value", b"v" * 60000)
+        flood(nodes[0], 600, Client.encode("SET", "value", 1, "NX", "GET") * 100)
+        flood(nodes[1], 600, (Client.encode("INCR", "count") + Client.encode("GET", "value")) * 50)
+
+
+def expect_reads_across_shards_are_survived(near_mib: int, far_mib: int) -> None:
+    with two_shards([near_mib], [far_mib]) as cluster:
+        near = cluster.first.nodes[0]
+        near.call("MSET", HERE + "value", b"v" * 50000, THERE + "value", b"v" * 50000)
+        flood(near, 600, Client.encode("MGET", HERE + "value", THERE + "value") * 30)
+        cluster.shards[1].nodes[0].check_alive()
+
+
+@test
+def the_parts_of_reads_across_shards_do_not_add_up() -> None:
+    expect_reads_across_shards_are_survived(96, 2048)
+
+
+@test
+def the_replies_for_another_shard_do_not_add_up() -> None:
+    expect_reads_across_shards_are_survived(2048, 96)
+
+
+@test
+def the_writes_of_clients_that_close_at_once_do_not_add_up() -> None:
+    """The writes wait, since the other nodes hang."""
+    with full_nodes([96] * 3) as (leader, node, other), contextlib.ExitStack() as resumptions:
+        for hung in leader, other:
+            hung.pause()
+            resumptions.callback(hung.resume)
+        for _ in range(3):
+            with contextlib.ExitStack() as stack:
+                clients = [stack.enter_context(node.client(TIMEOUT_S)) for _ in range(800)]
+                node.pause()
+                for client in clients:
+                    client.socket.sendall(writes(HERE, 3000) * 16)
+            node.resume()
+            expect_equal(node.call("PING"), "PONG", "the reply after the clients")
+        resumptions.close()
+        wait_for(lambda: takes_write(node), timeout=TIMEOUT_S, what="a write", check=node.check_alive)
+
+
+@test
 def the_names_that_change_during_a_move_do_not_add_up() -> None:
     """The source tracks the names that its scan has passed."""
     names = (f"{HERE}{i:020000}" for i in range(4000))

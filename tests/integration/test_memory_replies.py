@@ -74,7 +74,7 @@ def replies_of_a_larger_shard_do_not_end_a_full_node() -> None:
 @test
 def the_keys_of_a_larger_shard_do_not_end_a_full_node() -> None:
     with two_shards([192], [2048]) as cluster, cluster.nodes[1].client(TIMEOUT_S) as client:
-        for step in range(8):
+        for step in range(10):
             client.pipeline([("SET", f"{THERE}name:{step}:{i:020000}", 1) for i in range(400)])
             expect_survived(cluster.nodes, cluster.first.nodes[0], [("KEYS", "*name:*")])
 

@@ -38,6 +38,11 @@ void server_check_memory(struct server *server)
     (void)server;
 }
 
+void server_free_lost_output(struct server *server)
+{
+    (void)server;
+}
+
 /* --- There are no sockets and no threads -------------------------------------------------------------------------- */
 
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,
