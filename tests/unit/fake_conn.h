@@ -34,6 +34,10 @@ void conn_count(struct conn *conn)
 {
     (void)conn;
 }
+void server_check_memory(struct server *server)
+{
+    (void)server;
+}
 void server_free_lost_output(struct server *server)
 {
     (void)server;
