@@ -123,6 +123,27 @@ def the_writes_of_clients_that_close_at_once_do_not_add_up() -> None:
 
 
 @test
+def the_reads_that_evicted_clients_have_tracked_do_not_add_up() -> None:
+    with full_nodes([96] * 3) as nodes:
+        flood(nodes[1], 400, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON")
+              + Client.encode("MGET", *range(5000)))
+
+
+@test
+def the_replies_of_transactions_that_the_node_answers_do_not_add_up() -> None:
+    with full_nodes([96]) as (node,):
+        flood(node, 800, Client.encode("MULTI") + Client.encode("CLIENT", "LIST") * 20 + Client.encode("EXEC"))
+
+
+@test
+def the_small_messages_of_one_script_do_not_add_up() -> None:
+    with full_nodes([96]) as (node,), contextlib.ExitStack() as stack:
+        for _ in range(800):
+            stack.enter_context(node.client(TIMEOUT_S)).call("SUBSCRIBE", "news")
+        flood(node, 1, Client.encode("EVAL", "for i = 1, 1000 do redis.call('PUBLISH', 'news', ARGV[1]) end", 0, "m" * 900))
+
+
+@test
 def the_names_that_change_during_a_move_do_not_add_up() -> None:
     """The source tracks the names that its scan has passed."""
     names = (f"{HERE}{i:020000}" for i in range(4000))

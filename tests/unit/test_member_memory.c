@@ -195,10 +195,25 @@ void group_set_memory_short(struct group *group, bool is_short)
 {
     (void)group, (void)is_short;
 }
+static struct server_stats clients;
+
 struct server *node_server(struct node *node)
 {
     (void)node;
-    return NULL;
+    return (struct server *)&clients;
+}
+void server_stats(const struct server *server, struct server_stats *stats)
+{
+    (void)server;
+    *stats = clients;
+}
+void server_set_memory_max(struct server *server, uint64_t bytes)
+{
+    (void)server, (void)bytes;
+}
+void server_check_memory(struct server *server)
+{
+    (void)server;
 }
 void node_config_changed(struct node *node)
 {
@@ -361,6 +376,20 @@ static void share_at(uint32_t level)
     node_memory_follow(&shared);
     node_memory_tick(&shared, 0);
 }
+
+START_TEST(a_passing_peak_leaves_memory_for_idle_clients)
+{
+    share_at(8);
+    clients = (struct server_stats){.current = 6000, .memory = UINT64_C(6000) * 2800};
+    config.client_output_bytes = 64 * MB;
+    shared.budget.bytes = 128 * MB;
+    shared.account.limit_bytes = 112 * MB;
+    shared.account.used_bytes = 122 * MB;
+    node_memory_enforce(&shared);
+    ck_assert_uint_gt(config.maxmemory_clients_safe, clients.memory);
+    clients = (struct server_stats){0};
+}
+END_TEST
 
 /* The groups of the mask write as much as they may, and evict what is above their limit. */
 static void fill(unsigned mask)
@@ -613,6 +642,7 @@ int main(void)
     tcase_add_test(tests, the_own_merge_group_may_use_its_claim_while_all_groups_are_silent);
     tcase_add_test(tests, oversized_copies_wait_for_the_own_group_and_for_each_other);
     tcase_add_test(tests, old_versions_and_an_explicit_limit_keep_fixed_parts);
+    tcase_add_test(tests, a_passing_peak_leaves_memory_for_idle_clients);
     tcase_add_test(tests, overhead_lowers_the_default_limit);
     tcase_add_test(tests, a_group_that_loads_a_snapshot_counts_as_before);
     tcase_add_test(tests, an_upgrade_keeps_the_default_limit_as_far_as_it_fits);

@@ -6,7 +6,6 @@
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 #include "cmd/lockstepd/session/watch.h"
-#include "cmd/lockstepd/util/account.h"
 
 size_t client_memory_bytes(const void *session)
 {
@@ -42,6 +41,7 @@ static void evict(struct session *s)
         remote_evict(s->remote);
     } else {
         conn_close(s->conn, "maxmemory-clients reached");
+        multi_drop_reply(s);
     }
 }
 

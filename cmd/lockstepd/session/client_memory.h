@@ -4,13 +4,19 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_CLIENT_MEMORY_H
 
-#include <stddef.h>
+#include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/util/account.h"
 
-struct sessions;
-
-/* Call when the account is stale. A client is usually counted once in a loop iteration, and all may grow within one.
- * So if memory is short, this counts all of them now. It may close any connection. */
+/* The slow path of client_memory_check. */
 void client_memory_recount(struct sessions *owner);
+/* Call at each request, reply and push message. A client is usually counted once in a loop iteration, and all may grow
+ * within one. So if much was allocated and memory is short, this counts all of them. It may close any connection. */
+static inline void client_memory_check(struct sessions *owner)
+{
+    if (account_is_stale(owner->config->account)) {
+        client_memory_recount(owner);
+    }
+}
 
 /* These implement callbacks of server_config. */
 size_t client_memory_bytes(const void *session);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/sample.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
@@ -102,6 +103,14 @@ struct store_queued multi_command(const struct session *s, unsigned i)
 size_t multi_bytes(const struct session *s)
 {
     return s->multi != NULL ? s->multi->bytes + s->multi->out.capacity + s->multi->behind.capacity : 0;
+}
+
+void multi_drop_reply(struct session *s)
+{
+    if (s->multi != NULL) {
+        resp_buffer_fini(&s->multi->out);
+        s->multi->out.failed = true;
+    }
 }
 
 struct group *multi_group(const struct session *s)
@@ -411,6 +420,7 @@ static bool write_replies(struct session *s)
             break;
         }
         write_reply(s, &m->commands[m->n_answered++]);
+        client_memory_check(s->owner);
     }
     return true;
 }

@@ -32,6 +32,8 @@ struct store_queued multi_command(const struct session *session, unsigned i);
 /* These return the number of commands in the open transaction, and the bytes of their arguments. */
 unsigned multi_count(const struct session *session);
 size_t multi_bytes(const struct session *session);
+/* Frees the unfinished reply to EXEC, for a connection that is being closed. */
+void multi_drop_reply(struct session *session);
 /* Returns an error if a command of the store can't be queued because all shards need it, and else NULL. */
 const char *multi_shards_refusal(const struct session *session, const struct iovec *argv, unsigned argc);
 

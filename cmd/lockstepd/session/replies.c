@@ -203,14 +203,6 @@ void replies_resume(struct session *s)
     }
 }
 
-/* Whatever a client makes the node allocate begins or ends with a request. */
-static inline void check_memory(struct sessions *owner)
-{
-    if (account_is_stale(owner->config->account)) {
-        client_memory_recount(owner);
-    }
-}
-
 static void end_cb(struct exec_request *request)
 {
     struct pending *p = (struct pending *)request;
@@ -256,7 +248,7 @@ static void end_cb(struct exec_request *request)
         write_after(s, p);
     }
     pending_free(&s->owner->spare, p);
-    check_memory(s->owner);
+    client_memory_check(s->owner);
     if (s->paused != 0) {
         unpause_if_drained(s);
     }
@@ -271,7 +263,7 @@ static void count_request(struct sessions *owner)
 {
     struct unanswered *u = &owner->unanswered;
 
-    check_memory(owner);
+    client_memory_check(owner);
     u->n++;
     if (++u->n_unasked == 0) {
         const uint64_t held = 2 * u->n * ACCOUNT_REQUEST_BYTES; /* they may take their memory only later */

@@ -74,6 +74,7 @@ bool snapshot_dir_add(struct snapshot_dir *dir, uint64_t index, uint64_t term, u
     struct snapshot_entry *entry = snapshot_entry_find(dir, index, term);
     if (entry != NULL) {
         entry->info = info;
+        entry->is_discarded = false;
         return true;
     }
     return snapshot_entry_insert(dir, &info);

@@ -15,6 +15,8 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
+/* About what an idle connection and its session take. */
+#define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
  * free. */
 #define BURST_PART 16u
@@ -81,14 +83,19 @@ static uint64_t flying_cb(void *ctx)
     return bytes;
 }
 
-static uint64_t client_bytes(const struct node_memory *m)
+static struct server_stats client_stats(const struct node_memory *m)
 {
     struct server_stats stats = {0};
 
     if (node_server(m->node) != NULL) {
         server_stats(node_server(m->node), &stats);
     }
-    return stats.memory;
+    return stats;
+}
+
+static uint64_t client_bytes(const struct node_memory *m)
+{
+    return client_stats(m).memory;
 }
 
 /* The memory of the work that has not ended, wherever it waits: at its client, in an executor, or in the log. */
@@ -415,13 +422,15 @@ uint64_t node_memory_calm(const struct node_memory *m)
     return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 }
 
-/* The memory for clients: the planned amount, less if the account is short, but at least a sixteenth of the budget. */
+/* The memory for clients: the planned amount, less if the account is short. They keep a sixteenth of the budget beside
+ * what their connections take when idle, so that a passing peak closes none of those. */
 static uint64_t clients_left(const struct node_memory *m)
 {
     const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
     const uint64_t left = saturating_sub(m->account.limit_bytes, used_without_clients(m));
+    const uint64_t least = m->budget.bytes / 16 + client_stats(m).current * IDLE_CLIENT_BYTES;
 
-    return left < planned ? max_u64(left, m->budget.bytes / 16) : planned;
+    return min_u64(max_u64(left, least), planned);
 }
 
 static void limit_clients(void *ctx)

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/session/messages/push.h"
 
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
 
@@ -18,6 +19,7 @@ struct resp_buffer *push_body(struct shared **body)
 
 void push_send(struct session *to, const struct push_head *head, struct shared *body)
 {
+    client_memory_check(to->owner);
     const struct reply_position place = replies_reserve(to);
 
     if (body == NULL || body->bytes.failed) {

@@ -204,6 +204,9 @@ static bool make_reader(struct tracking *t)
 /* Records that the client has read the key. Returns false if memory runs out. */
 static bool remember(struct trackings *all, struct tracking *t, struct iovec name, bool follows_own)
 {
+    if (!list_empty(&all->left)) { /* those of former clients must go at least as fast as new ones come */
+        (void)reader_forget(all, LIST_OWNER(all->left.next, struct reader, link), 2);
+    }
     const unsigned kind = t->session->at->exec.reports ? SERVED_KEYS : OWN_KEYS;
     const size_t before = all->reads.pairs.n;
     struct interest *read = make_reader(t) ? interest_add(&all->reads, &t->reader->reads, kind, name) : NULL;
