@@ -7,8 +7,10 @@ import socket
 
 from cluster import Client, Node, wait_for
 from harness import expect, expect_equal, test
-from test_memory_account import TIMEOUT_S
+from test_memory_account import TIMEOUT_S, account
 from test_memory_replies import HERE, THERE, full_nodes, two_shards
+
+PUBLISH_OFTEN = ("EVAL", "for i = 1, 1000 do redis.call('PUBLISH', 'news', ARGV[1]) end", 0, "m" * 900)
 
 
 def flood(node: Node, n_clients: int, requests: bytes) -> None:
@@ -140,7 +142,37 @@ def the_small_messages_of_one_script_do_not_add_up() -> None:
     with full_nodes([96]) as (node,), contextlib.ExitStack() as stack:
         for _ in range(800):
             stack.enter_context(node.client(TIMEOUT_S)).call("SUBSCRIBE", "news")
-        flood(node, 1, Client.encode("EVAL", "for i = 1, 1000 do redis.call('PUBLISH', 'news', ARGV[1]) end", 0, "m" * 900))
+        flood(node, 1, Client.encode(*PUBLISH_OFTEN))
+
+
+@test
+def the_messages_that_wait_for_a_reply_do_not_add_up() -> None:
+    with full_nodes([96]) as (node,), contextlib.ExitStack() as stack:
+        publisher, *subscribers = (stack.enter_context(node.client(TIMEOUT_S)) for _ in range(501))
+        for client in subscribers:
+            client.pipeline([("HELLO", 3), ("SUBSCRIBE", "news")])
+        node.pause()
+        publisher.send(*PUBLISH_OFTEN)
+        for client in subscribers:
+            client.send("SET", "key", 1)
+        node.resume()
+        expect_equal(publisher.read(), None, "the script's reply")
+
+
+@test
+def the_invalidations_that_noloop_holds_back_do_not_add_up() -> None:
+    with full_nodes([96]) as (node,):
+        flood(node, 400, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
+              + writes(HERE, 1) * 10)
+
+
+@test
+def watched_keys_and_queued_commands_count_with_their_structs() -> None:
+    for requests in Client.encode("WATCH", *range(1000)), Client.encode("MULTI") + Client.encode("PING") * 1000:
+        with full_nodes([96]) as (node,), node.client(TIMEOUT_S) as client:
+            before = account(node, "clients")
+            client.socket.sendall(requests)
+            wait_for(lambda node=node, before=before: account(node, "clients") > before + 60 * 1000, what="the count")
 
 
 @test

@@ -2,6 +2,7 @@
 
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/messages/own_changes.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
@@ -41,7 +42,12 @@ static void evict(struct session *s)
         remote_evict(s->remote);
     } else {
         conn_close(s->conn, "maxmemory-clients reached");
+        s->is_evicted = true; /* the session may last until the loop iteration ends, but its output need not */
         multi_drop_reply(s);
+        replies_drop_waiting(s);
+        if (s->tracking != NULL && tracking_own_changes(s) != NULL) {
+            own_changes_free_names(tracking_own_changes(s));
+        }
     }
 }
 

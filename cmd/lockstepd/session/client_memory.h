@@ -7,6 +7,9 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/util/account.h"
 
+/* About what the allocator adds to a small block. */
+#define CLIENT_BLOCK_BYTES 16u
+
 /* The slow path of client_memory_check. */
 void client_memory_recount(struct sessions *owner);
 /* Call at each request, reply and push message. A client is usually counted once in a loop iteration, and all may grow

@@ -102,7 +102,11 @@ struct store_queued multi_command(const struct session *s, unsigned i)
 
 size_t multi_bytes(const struct session *s)
 {
-    return s->multi != NULL ? s->multi->bytes + s->multi->out.capacity + s->multi->behind.capacity : 0;
+    const struct multi *m = s->multi;
+
+    return m == NULL ? 0
+                     : m->bytes + (size_t)m->n * CLIENT_BLOCK_BYTES + m->capacity * sizeof *m->commands +
+                           m->out.capacity + m->behind.capacity;
 }
 
 void multi_drop_reply(struct session *s)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/session/audit.h"
 #include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -111,6 +112,17 @@ static inline void pending_free(struct block_pool *spare, struct pending *p)
         free(p->request.data);
     }
     block_pool_put(spare, p);
+}
+
+void replies_drop_waiting(struct session *s)
+{
+    struct resp_buffer *waiting = s->replies.youngest != NULL ? &s->replies.youngest->after : s->replies.behind;
+
+    if (waiting != NULL) {
+        s->replies.waiting_bytes -= min_u64(waiting->len, s->replies.waiting_bytes);
+        resp_buffer_fini(waiting);
+        waiting->failed = true;
+    }
 }
 
 void replies_closed(struct session *s)

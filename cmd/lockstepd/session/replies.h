@@ -61,6 +61,8 @@ struct exec_request *replies_expect(struct session *session, replies_reader *rea
 /* Takes `data`, which is freed when the request has ended. */
 void replies_give_data(struct exec_request *request, void *data);
 
+/* Frees the newest output that waits for earlier replies, for a connection that is being closed. */
+void replies_drop_waiting(struct session *session);
 /* Call when the connection closes. */
 void replies_closed(struct session *session);
 

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/router/operation.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/util/name_hash.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -66,7 +67,9 @@ size_t watch_bytes(const struct session *s)
 {
     const struct watch *w = s->watch;
 
-    return w == NULL ? 0 : w->bytes + w->by_name.size * sizeof *w->by_name.at;
+    return w == NULL ? 0
+                     : w->bytes + w->n * (sizeof(struct watched) + CLIENT_BLOCK_BYTES) + w->capacity * sizeof *w->keys +
+                           w->by_name.size * sizeof *w->by_name.at;
 }
 
 /* Keep only the first `n` keys. */

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -20,6 +21,7 @@ struct message {
     uint64_t revision; /* the command's last revision */
     uint64_t until;    /* held back until exec_session.ended reaches this */
     uint64_t n_names;
+    bool is_being_sent; /* `names` is borrowed */
     struct resp_buffer names;
 };
 
@@ -33,6 +35,7 @@ struct own_changes {
     struct session *session;
     struct list messages; /* oldest first */
     size_t bytes;         /* the size of the key names in `messages` */
+    size_t memory_bytes;  /* what `messages` take */
     struct made *made;    /* oldest first */
     unsigned n_made, made_capacity;
 };
@@ -42,6 +45,7 @@ struct own_changes {
 static void message_free(struct message *m)
 {
     m->own->bytes -= m->names.len;
+    m->own->memory_bytes -= sizeof *m + m->names.capacity;
     list_remove(&m->link);
     list_remove(&m->open_link);
     resp_buffer_fini(&m->names);
@@ -52,6 +56,7 @@ static void message_send(struct message *m)
 {
     struct session *s = m->own->session;
 
+    m->is_being_sent = true;
     if (s->conn != NULL && m->names.failed) {
         conn_close(s->conn, NO_MEMORY);
     } else if (s->conn != NULL) {
@@ -74,6 +79,7 @@ static struct message *message_open(struct own_changes *own, struct list *open, 
     }
     struct message *m = calloc(1, sizeof *m);
     if (m != NULL) {
+        own->memory_bytes += sizeof *m;
         m->own = own;
         m->group = group;
         list_push(&own->messages, &m->link);
@@ -84,19 +90,38 @@ static struct message *message_open(struct own_changes *own, struct list *open, 
 
 void own_changes_add(struct own_changes *own, struct list *open, const struct group *group, struct iovec name)
 {
-    struct message *m = message_open(own, open, group);
     struct session *s = own->session;
 
+    client_memory_check(s->owner);
+    if (s->is_evicted) {
+        return;
+    }
+    struct message *m = message_open(own, open, group);
     if (m == NULL) {
         conn_close(s->conn, NO_MEMORY);
         return;
     }
-    const size_t before = m->names.len;
+    const size_t before = m->names.len, capacity = m->names.capacity;
     resp_write_bulk(&m->names, name.iov_base, name.iov_len);
     m->n_names++;
     own->bytes += m->names.len - before;
+    own->memory_bytes += m->names.capacity - capacity;
     if (own->bytes > s->owner->config->client_output_bytes) {
         conn_close(s->conn, "output buffer limit reached");
+    }
+}
+
+/* The messages themselves stay, since a caller may be walking them. */
+void own_changes_free_names(struct own_changes *own)
+{
+    for (struct list *l = own->messages.next; l != &own->messages; l = l->next) {
+        struct message *m = LIST_OWNER(l, struct message, link);
+        if (!m->is_being_sent) {
+            own->bytes -= m->names.len;
+            own->memory_bytes -= m->names.capacity;
+            resp_buffer_fini(&m->names);
+            m->names.failed = true;
+        }
     }
 }
 
@@ -230,5 +255,5 @@ void own_changes_free(struct own_changes *own)
 
 size_t own_changes_bytes(const struct own_changes *own)
 {
-    return sizeof *own + own->made_capacity * sizeof own->made[0] + own->bytes;
+    return sizeof *own + own->made_capacity * sizeof own->made[0] + own->memory_bytes;
 }

@@ -23,6 +23,8 @@ void own_changes_free(struct own_changes *own);
 /* Drops the invalidations that are held back, after the client has got an invalidation of all keys. */
 void own_changes_drop(struct own_changes *own);
 size_t own_changes_bytes(const struct own_changes *own);
+/* Frees the key names of the held invalidations, for a connection that is being closed. */
+void own_changes_free_names(struct own_changes *own);
 
 /* True if a change that the group applies now may be the client's own. */
 bool own_changes_are_coming(const struct own_changes *own, const struct group *group);

@@ -20,6 +20,9 @@ struct resp_buffer *push_body(struct shared **body)
 void push_send(struct session *to, const struct push_head *head, struct shared *body)
 {
     client_memory_check(to->owner);
+    if (to->is_evicted) {
+        return;
+    }
     const struct reply_position place = replies_reserve(to);
 
     if (body == NULL || body->bytes.failed) {
