@@ -127,9 +127,6 @@ void conn_accept(struct server *server, struct server_port *port, int fd);
 void conn_begin(struct conn *conn);
 /* Close the socket of a closing connection, once its transport has left its loop. */
 void conn_close_socket(struct conn *conn);
-/* Ends the sessions of closing connections and frees their buffers, if these are large. Otherwise all the connections
- * that one loop iteration evicts would keep them until it ends. Call it only between the owner's callbacks. */
-void server_release_departing(struct server *server);
 /* Call when a libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
 

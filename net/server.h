@@ -139,6 +139,9 @@ void server_check_memory(struct server *server);
 /* Frees the output of connections that are closing. Otherwise they keep it until the owner's callbacks have returned.
  */
 void server_free_lost_output(struct server *server);
+/* Ends the sessions of closing connections and frees their buffers, if these are large. Otherwise all the connections
+ * that one loop iteration evicts would keep them until it ends. Call it only between the owner's callbacks. */
+void server_release_departing(struct server *server);
 void server_set_threads_always(struct server *server, bool always);
 /* Close all connections. When nothing is left on the loop, calls `closed` and frees the server. */
 void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);

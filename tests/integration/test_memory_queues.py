@@ -2,6 +2,7 @@
 are real, so the system ends a node that passes its own."""
 
 import contextlib
+import resource
 import selectors
 import socket
 
@@ -103,6 +104,18 @@ def the_parts_of_reads_across_shards_do_not_add_up() -> None:
 @test
 def the_replies_for_another_shard_do_not_add_up() -> None:
     expect_reads_across_shards_are_survived(2048, 96)
+
+
+@test
+def the_names_that_another_shard_lists_do_not_add_up() -> None:
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with contextlib.ExitStack() as stack:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
+        stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        near = stack.enter_context(two_shards([96], [2048])).first.nodes[0]
+        for batch in range(10):
+            near.call("MSET", *[word for i in range(500) for word in (f"{THERE}name:{batch}:{i:0200}", 1)])
+        flood(near, 2000, Client.encode("KEYS", "*name:*"))
 
 
 @test

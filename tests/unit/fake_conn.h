@@ -38,6 +38,10 @@ void server_check_memory(struct server *server)
 {
     (void)server;
 }
+void server_release_departing(struct server *server)
+{
+    (void)server;
+}
 void server_free_lost_output(struct server *server)
 {
     (void)server;

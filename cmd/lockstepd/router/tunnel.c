@@ -41,6 +41,7 @@ struct tunnels {
     struct deferred_call step;
     struct timeout retry; /* runs after a link was full */
     size_t n_accepted;
+    const struct tunnel *reading; /* its owner's callback runs, and borrows its input */
     bool is_leaving, is_stopped;
 };
 
@@ -168,13 +169,26 @@ void tunnel_close(struct tunnel *t, struct tunnel_end end)
     if (t->is_opener || t->end.reason < TUNNEL_CLOSED) {
         tunnel_discard(t);
     }
+    if (t != t->all->reading) {
+        resp_buffer_fini(&t->in);
+        t->in_at = 0;
+    }
     tunnel_wake(t);
 }
 
 static void notify_end(struct tunnel *t, const struct tunnel_end *end)
 {
     if (t->ops != NULL) {
+        t->all->reading = t;
         t->ops->ended(t->owner, end);
+        t->all->reading = NULL;
+    }
+}
+
+static void check_memory(const struct tunnels *all)
+{
+    if (all->config.check_memory != NULL) {
+        all->config.check_memory(all->config.ctx);
     }
 }
 
@@ -315,6 +329,7 @@ bool tunnels_receive(struct tunnels *all, struct shard_peer from, const uint8_t 
         peer->announced.is_leaving = true;
         end_all(peer, true, TUNNEL_UNFIT);
     }
+    check_memory(all);
     return true;
 }
 
@@ -415,8 +430,10 @@ static bool flush(struct tunnels *all, struct tunnel_peer *peer)
 
 static void work(struct tunnel *t)
 {
+    t->all->reading = t;
     const bool again = t->ops != NULL && !t->in.failed && t->ops->work(t->owner);
 
+    t->all->reading = NULL;
     list_remove(&t->woken);
     if (t->ops != NULL && (t->in.failed || t->out.failed)) {
         const struct tunnel_end overflow = {.reason = TUNNEL_OVERFLOW};
@@ -458,6 +475,7 @@ static void step_cb(struct deferred_call *step)
         list_take(&woken, &all->woken);
         while (!list_empty(&woken)) {
             work(LIST_OWNER(woken.next, struct tunnel, woken));
+            check_memory(all);
         }
         flush_all(all);
     } while (!list_empty(&all->woken) && ++rounds < ROUNDS_MAX);

@@ -81,6 +81,8 @@ struct tunnels_config {
     bool (*send)(void *ctx, struct shard_peer to, struct iovec frame); /* as shards_send */
     void *ctx;
     void (*keep)(void *ctx, struct shard_peer peer); /* optional: called at each tick for each link in use */
+    /* Optional: called after each frame and each `work` callback. It may close any tunnel. */
+    void (*check_memory)(void *ctx);
 };
 
 /* Returns NULL if out of memory. */
