@@ -3,7 +3,8 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/heap.c)
 add_library(lockstep_heap INTERFACE)
 target_sources(lockstep_heap INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/heap.c)
-target_link_options(lockstep_heap INTERFACE LINKER:--wrap=free,--wrap=malloc,--wrap=calloc,--wrap=realloc)
+target_link_options(lockstep_heap INTERFACE
+    LINKER:--wrap=free,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=aligned_alloc)
 # The page of the console stands in the program.
 file(GLOB page CONFIGURE_DEPENDS console/page/*)
 add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/page.c

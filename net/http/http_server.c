@@ -134,7 +134,8 @@ static struct MHD_Response *response_new(const struct http_answer *answer)
         return MHD_create_response_from_buffer(answer->len, (void *)(uintptr_t)answer->constant,
                                                MHD_RESPMEM_PERSISTENT);
     }
-    return answer->body != NULL ? MHD_create_response_from_buffer(answer->len, answer->body, MHD_RESPMEM_MUST_FREE)
+    /* The program's `free` may not be the one that the library would call. */
+    return answer->body != NULL ? MHD_create_response_from_buffer_with_free_callback(answer->len, answer->body, free)
                                 : NULL;
 }
 

@@ -54,6 +54,19 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
 }
 
+/* Other blocks stay on the heap unless they take the last sixteenth of the memory. One that is larger than the whole
+ * memory is probably never filled. */
+static enum swap_need need_rescue_cb(void *ctx, uint64_t had, uint64_t bytes)
+{
+    struct node_memory *m = ctx;
+    const uint64_t fatal = m->account.fatal_bytes, peak = used_bytes(m) + bytes - had;
+
+    if (bytes > fatal || peak <= fatal - fatal / 16 || why_files_count(m) != NULL) {
+        return SWAP_NEEDLESS;
+    }
+    return peak > traffic_ceiling(&m->account) ? SWAP_NEEDED : SWAP_WANTED;
+}
+
 /* Returns the memory that the data may still take, which committed entries do without asking. */
 static uint64_t data_growth(const struct node_memory *m)
 {
@@ -226,7 +239,7 @@ uint64_t node_buffers_left_for_clients(const struct node_memory *m)
 
 void node_buffers_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_capacity_cb, m});
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, need_rescue_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
     m->windows.can_load = can_load_cb;
