@@ -12,12 +12,17 @@
  * the server defines it. */
 bool heap_has_capacity(size_t queued, size_t bytes) __attribute__((weak));
 
+/* True if a block may grow from `had` to `bytes`. */
+static inline bool refusable_fits(size_t had, size_t bytes)
+{
+    return __builtin_expect(bytes < REFUSABLE_BYTES_MIN, 1) || heap_has_capacity == NULL ||
+           heap_has_capacity(0, bytes - had);
+}
+
 /* As realloc, for a block that grows from `had` bytes. */
 static inline void *refusable_realloc(void *old, size_t had, size_t bytes)
 {
-    const bool asks = __builtin_expect(bytes >= REFUSABLE_BYTES_MIN, 0) && heap_has_capacity != NULL;
-
-    return asks && !heap_has_capacity(0, bytes - had) ? NULL : realloc(old, bytes);
+    return refusable_fits(had, bytes) ? realloc(old, bytes) : NULL;
 }
 
 static inline void *refusable_malloc(size_t bytes)
@@ -25,14 +30,18 @@ static inline void *refusable_malloc(size_t bytes)
     return refusable_realloc(NULL, 0, bytes);
 }
 
-/* False if a queue may not grow from `queued` bytes by `more`. It asks once for each REFUSABLE_BYTES_MIN beyond the
- * first. A large element asks for itself too, when it is allocated. */
+/* A holder of small blocks asks once for each REFUSABLE_BYTES_MIN beyond the first. */
+static inline bool refusable_asks(size_t held, size_t more)
+{
+    return held >= REFUSABLE_BYTES_MIN && (held + more) / REFUSABLE_BYTES_MIN > held / REFUSABLE_BYTES_MIN &&
+           heap_has_capacity != NULL;
+}
+
+/* False if a queue may not grow from `queued` bytes by `more`. A large element asks for itself too, when it is
+ * allocated. */
 static inline bool refusable_admits(size_t queued, size_t more)
 {
-    const bool asks = queued >= REFUSABLE_BYTES_MIN &&
-                      (queued + more) / REFUSABLE_BYTES_MIN > queued / REFUSABLE_BYTES_MIN && heap_has_capacity != NULL;
-
-    return !asks || heap_has_capacity(queued, REFUSABLE_BYTES_MIN);
+    return !refusable_asks(queued, more) || heap_has_capacity(queued, REFUSABLE_BYTES_MIN);
 }
 
 /* Returns the next capacity of a buffer, which is not 0. It doubles up to 1 MiB. Then it grows by an eighth, since

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/refusable.h"
 #include "store/command.h"
 #include "store/commands/number.h"
 #include "store/cross.h"
@@ -89,7 +90,7 @@ struct store_split *store_split_new(const struct store_request *command,
                          n_words * sizeof(struct iovec) + l.n_keys * sizeof(unsigned);
     unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* the part's index plus 1, or 0 if the shard has no part yet */
     assert(l.n_keys > 0);
-    struct store_split *split = n_words <= ARGS_MAX ? malloc(bytes) : NULL;
+    struct store_split *split = n_words <= ARGS_MAX ? refusable_malloc(bytes) : NULL;
     if (split == NULL) {
         return NULL;
     }

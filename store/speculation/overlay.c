@@ -410,6 +410,9 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
         need_all_entries(o);
         return;
     }
+    if (!overlay_names_reserve(o)) {
+        return;
+    }
     const bool borrows = (use & KEY_RO) != 0 && store_command_has(t->command, TRAIT_BORROWS);
     const bool ignores = (t->command->flags & COMMAND_IGNORES_VALUES) != 0;
     const bool removes = o->only_measures && (use & (KEY_RM | KEY_OW)) != 0 && deletes_surely(t);
@@ -418,7 +421,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
         lend(o, lent);
     } else if (lent != NULL && removes && (key_is_cold(lent) || is_paged(lent))) {
         hide(o, lent);
-    } else if (!o->is_refused) {
+    } else {
         touch(t, name);
         expire_due(o, name, o->reads && !shows_layout(t));
     }

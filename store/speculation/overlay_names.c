@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/refusable.h"
 #include "store/entry/allocate.h"
 
 #define NAMES_FIRST 64u
@@ -38,6 +39,20 @@ static void names_grow(struct overlay *o)
     free(old);
 }
 
+static bool is_full(const struct overlay *o)
+{
+    return o->n_names >= o->names_capacity / 2;
+}
+
+bool overlay_names_reserve(struct overlay *o)
+{
+    const size_t bytes = is_full(o) ? 2 * o->names_capacity * sizeof *o->names : 0;
+    if (!o->is_refused && !refusable_fits(0, bytes) && o->state.reserve_mapping != NULL) {
+        o->is_refused = !o->state.reserve_mapping(o->view.speculation, bytes); /* which also aborts the request */
+    }
+    return !o->is_refused;
+}
+
 static size_t bytes_add(struct overlay *o, struct iovec name)
 {
     const size_t at = o->bytes_len;
@@ -55,7 +70,7 @@ static size_t bytes_add(struct overlay *o, struct iovec name)
 struct overlay_name *overlay_names_touch(struct overlay *o, unsigned database, struct iovec name, bool *is_new)
 {
     const uint64_t hash = store_key_hash(o->beneath, name) + database;
-    if (o->n_names >= o->names_capacity / 2) {
+    if (is_full(o)) {
         names_grow(o);
     }
     struct overlay_name *at = overlay_names_slot(o, hash, database, name);

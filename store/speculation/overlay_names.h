@@ -11,6 +11,9 @@
 struct overlay_name *overlay_names_slot(const struct overlay *o, uint64_t hash, unsigned database, struct iovec name);
 /* Finds or adds a name. Sets `*is_new` if the name had not been touched before. */
 struct overlay_name *overlay_names_touch(struct overlay *o, unsigned database, struct iovec name, bool *is_new);
+/* True if the running command may add a name. Otherwise the command is refused: a name takes far more memory here than
+ * in its request. */
+bool overlay_names_reserve(struct overlay *o);
 void overlay_names_clear(struct overlay *o);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/refusable.h"
 #include "cmd/lockstepd/util/channels.h"
 #include "net/resp.h"
 
@@ -54,6 +55,7 @@ struct subscriber_counts {
     size_t n_too_long;        /* how many of `own` have names too long to report */
     struct resp_buffer frame; /* the next report to send; may be empty */
     uint64_t n_frames, n_questions, n_losses;
+    bool is_full;        /* a peer's count was refused since the last tick, so further ones are not tried */
     struct list dropped; /* reports that are being freed */
     struct peer *peers;
     unsigned n_peers, peers_capacity;
@@ -197,7 +199,8 @@ static struct peer *peer_of(struct subscriber_counts *c, uint64_t id)
     return unused;
 }
 
-/* Stores one count that the peer has reported. Returns false if memory runs out. */
+/* Stores one count that the peer has reported. Returns false if memory runs out. No client of this node can be
+ * disconnected for these counts, so they are bounded like a queue. */
 static bool set_count(struct subscriber_counts *c, struct peer *peer, const struct item *item, struct iovec name)
 {
     if (peer->report == NULL) {
@@ -208,10 +211,19 @@ static bool set_count(struct subscriber_counts *c, struct peer *peer, const stru
         list_init(&peer->report->counts);
         peer->report->peer = peer->id;
     }
-    struct interest *interest = interest_add(&c->all, &peer->report->counts, item->kind, name);
-    if (interest != NULL && item->count == 0) {
-        interest_remove(&c->all, interest);
-    } else if (interest != NULL) {
+    struct interest *interest = interest_find(&c->all, &peer->report->counts, item->kind, name);
+    if (item->count == 0) {
+        if (interest != NULL) {
+            interest_remove(&c->all, interest);
+        }
+        return true;
+    }
+    if (interest == NULL && !c->is_full) {
+        const bool fits = refusable_admits(c->all.bytes, sizeof *interest + sizeof(struct topic) + name.iov_len);
+        interest = fits ? interest_add(&c->all, &peer->report->counts, item->kind, name) : NULL;
+        c->is_full = interest == NULL;
+    }
+    if (interest != NULL) {
         interest->value = item->count;
     }
     return interest != NULL;
@@ -299,6 +311,7 @@ void subscriber_counts_linked(struct subscriber_counts *c, uint64_t id, bool con
 
 void subscriber_counts_tick(struct subscriber_counts *c)
 {
+    c->is_full = false;
     for (unsigned i = 0; i < c->n_peers; i++) {
         struct peer *peer = &c->peers[i];
         peer->late_ticks += peer->answered < peer->asked && peer->late_ticks < LATE_TICKS;

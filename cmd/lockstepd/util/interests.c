@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/refusable.h"
 #include "cmd/lockstepd/util/name_hash.h"
 
 void interests_init(struct interests *all)
@@ -90,12 +91,17 @@ struct interest *interest_add(struct interests *all, struct list *party, unsigne
     if (interest != NULL) {
         return interest;
     }
+    const size_t bytes = sizeof *interest + (topic == NULL ? sizeof *topic + name.iov_len : 0);
+    if (refusable_asks(all->bytes, bytes) && !refusable_fits(0, REFUSABLE_BYTES_MIN + bytes)) {
+        return NULL;
+    }
     interest = malloc(sizeof *interest);
     topic = topic != NULL || interest == NULL ? topic : topic_new(all, kind, name);
     if (interest == NULL || topic == NULL) {
         free(interest);
         return NULL;
     }
+    all->bytes += bytes;
     *interest = (struct interest){.topic = topic, .party = party};
     buckets_add(&all->pairs, &interest->place, pair_hash(party, topic));
     list_push(&topic->interests, &interest->topic_link);
@@ -111,7 +117,9 @@ void interest_remove(struct interests *all, struct interest *interest)
     list_remove(&interest->topic_link);
     list_remove(&interest->party_link);
     free(interest);
+    all->bytes -= sizeof *interest;
     if (list_empty(&topic->interests)) {
+        all->bytes -= sizeof *topic + topic->len;
         buckets_remove(&all->topics, &topic->place);
         list_remove(&topic->link);
         all->n_topics[topic->kind]--;

@@ -33,6 +33,7 @@ struct interests {
     struct list of_kind[TOPIC_KINDS]; /* topics, oldest first */
     size_t n_topics[TOPIC_KINDS];     /* the lengths of those lists */
     struct buckets topics, pairs;     /* topics by kind and name, and interests by party and topic */
+    size_t bytes;                     /* of the topics and interests */
 };
 
 void interests_init(struct interests *all);
