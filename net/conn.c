@@ -75,10 +75,10 @@ void server_free_lost_output(struct server *server)
     for (struct list *l = server->departing.next; l != &server->departing; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct conn, ready);
         server->released_iteration = server->iteration.number;
+        server->departing_bytes = DEPARTING_BYTES_MAX + 1; /* the sessions may hold more than they have counted */
         if (!conn->held) {
             free_output(conn);
-            conn->unencoded.failed = conn->output.bytes.failed =
-                true; /* for an owner that is in the middle of a reply */
+            conn->unencoded.failed = conn->output.bytes.failed = true; /* the owner may be in the middle of a reply */
         }
     }
 }
@@ -95,6 +95,7 @@ static void conn_closed_cb(uv_handle_t *handle)
         return;
     }
     list_remove(&conn->all);
+    server->stats.sockets--;
     transport_fini(&conn->transport);
     conn_output_fini(conn);
     free(conn);
@@ -141,6 +142,7 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     list_init(&conn->intake);
     list_init(&conn->yielding);
     list_push(&server->conns, &conn->all);
+    server->stats.sockets++;
     server->handles++;
     conn->id = server->next_id++;
     conn->created_ms = uv_now(server->config.loop);
@@ -239,6 +241,11 @@ void conn_close(struct conn *conn, const char *why)
     conn->farewell.data = conn;
     uv_close((uv_handle_t *)&conn->farewell, conn_closed_cb);
     transport_close(&conn->transport);
+}
+
+bool conn_is_closing(const struct conn *conn)
+{
+    return conn->carrier != NULL ? conn->carrier->is_closed : conn->state == CONN_CLOSING;
 }
 
 void conn_close_socket(struct conn *conn)

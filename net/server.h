@@ -136,8 +136,7 @@ void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
 /* Calls `crowded` if the connections exceed that limit. Otherwise it is called only when one of them grows. */
 void server_check_memory(struct server *server);
-/* Frees the output of connections that are closing. Otherwise they keep it until the owner's callbacks have returned.
- */
+/* Frees the output of connections that are closing, and has the next server_release_departing end them all. */
 void server_free_lost_output(struct server *server);
 /* Ends the sessions of closing connections and frees their buffers, if these are large. Otherwise all the connections
  * that one loop iteration evicts would keep them until it ends. Call it only between the owner's callbacks. */
@@ -148,8 +147,9 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
-    uint64_t memory;                          /* the bytes that all connections use */
-    uint64_t waiting;                         /* connections that are not read for lack of memory */
+    uint64_t sockets; /* like `current`, with the connections that are reserved or still closing */
+    uint64_t memory;  /* the bytes that all connections use */
+    uint64_t waiting; /* connections that are not read for lack of memory */
     uint64_t threaded_reads, threaded_writes; /* the reads and writes that I/O threads have made */
     uint64_t threads_active;                  /* I/O threads that currently get connections */
 };
@@ -179,6 +179,8 @@ void conn_resume(struct conn *conn);
  * nothing. `closed` is called later. `why` is borrowed until then, so it should be a literal. */
 void conn_close_after_write(struct conn *conn);
 void conn_close(struct conn *conn, const char *why);
+/* True if the connection is being closed, so that further output would be lost. */
+bool conn_is_closing(const struct conn *conn);
 /* Call after `eof` if the client may have gone, and the owner has only replies left for it. The connection is then
  * closed if a new one needs its place under clients_max. */
 void conn_yield(struct conn *conn);

@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     deferred_queue_init(&steps, &loop);
     timeouts_init(&timeouts, &loop);
     struct tunnels *tunnels = tunnels_new(&(struct tunnels_config){&loop, &steps, &timeouts, accept_cb, always_cb,
-                                                                   always_cb, send_cb, (void *)&tunnels, NULL, NULL});
+                                                                   always_cb, send_cb, (void *)&tunnels, NULL});
     check(tunnels != NULL);
     for (bytes_left = size; size > 0;) {
         const size_t len = data[0] < size ? data[0] : size - 1;

@@ -5,6 +5,7 @@ import contextlib
 import resource
 import selectors
 import socket
+from collections.abc import Iterator
 
 from cluster import Client, Node, wait_for
 from harness import expect, expect_equal, test
@@ -47,6 +48,16 @@ def advance(selector: selectors.BaseSelector, key: selectors.SelectorKey, events
     except OSError:
         return False
     return True
+
+
+@contextlib.contextmanager
+def many_files() -> Iterator[None]:
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
 def takes_write(node: Node) -> bool:
@@ -108,11 +119,8 @@ def the_replies_for_another_shard_do_not_add_up() -> None:
 
 @test
 def the_names_that_another_shard_lists_do_not_add_up() -> None:
-    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with contextlib.ExitStack() as stack:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
-        stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
-        near = stack.enter_context(two_shards([96], [2048])).first.nodes[0]
+    with many_files(), two_shards([96], [2048]) as cluster:
+        near = cluster.first.nodes[0]
         for batch in range(10):
             near.call("MSET", *[word for i in range(500) for word in (f"{THERE}name:{batch}:{i:0200}", 1)])
         flood(near, 2000, Client.encode("KEYS", "*name:*"))

@@ -28,14 +28,14 @@ def load(node: Node) -> None:
 
 
 @contextlib.contextmanager
-def two_shards(first: list[int], second: list[int]) -> Iterator[ShardedCluster]:
+def two_shards(first: list[int], second: list[int], wrapper: str = "") -> Iterator[ShardedCluster]:
     """The arguments are the limits of their nodes in MiB. A shard with a small node is full."""
     need_real_sizes()
     with memory_cgroups(first) as first_wrapper, memory_cgroups(second, "second") as second_wrapper:
         cluster = ShardedCluster([len(first)], flags=FLAGS)
-        limited(cluster.first, first_wrapper)
+        limited(cluster.first, wrapper + first_wrapper)
         with cluster:
-            shard = limited(cluster.empty_shard(size=len(second)), second_wrapper)
+            shard = limited(cluster.empty_shard(size=len(second)), wrapper + second_wrapper)
             shard.start()
             cluster.move("8192-16383", cluster.admit(shard))
             for node, mib, tag in (cluster.first.nodes[0], min(first), HERE), (shard.nodes[0], min(second), THERE):

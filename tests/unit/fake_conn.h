@@ -67,6 +67,10 @@ void conn_close(struct conn *conn, const char *why)
     (void)why;
     conn->closed = true;
 }
+bool conn_is_closing(const struct conn *conn)
+{
+    return conn->closed;
+}
 void conn_set_strict(struct conn *conn, bool strict)
 {
     (void)conn, (void)strict;

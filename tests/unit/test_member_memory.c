@@ -211,10 +211,6 @@ void server_set_memory_max(struct server *server, uint64_t bytes)
 {
     (void)server, (void)bytes;
 }
-void server_check_memory(struct server *server)
-{
-    (void)server;
-}
 void node_config_changed(struct node *node)
 {
     (void)node;
@@ -387,6 +383,23 @@ START_TEST(a_passing_peak_leaves_memory_for_idle_clients)
     shared.account.used_bytes = 122 * MB;
     node_memory_enforce(&shared);
     ck_assert_uint_gt(config.maxmemory_clients_safe, clients.memory);
+    clients = (struct server_stats){0};
+}
+END_TEST
+
+START_TEST(clients_keep_no_more_than_stays_free_below_the_ceiling)
+{
+    share_at(8);
+    clients = (struct server_stats){.current = 10, .memory = 6 * MB};
+    config.client_output_bytes = 64 * MB;
+    shared.budget.bytes = shared.account.fatal_bytes = 128 * MB;
+    shared.account.limit_bytes = 112 * MB;
+    shared.account.used_bytes = 122 * MB;
+    node_memory_enforce(&shared);
+    ck_assert_uint_eq(config.maxmemory_clients_safe / MB, 4);
+    shared.account.used_bytes = 131 * MB;
+    node_memory_enforce(&shared);
+    ck_assert_uint_eq(config.maxmemory_clients_safe, MB / 2);
     clients = (struct server_stats){0};
 }
 END_TEST
@@ -643,6 +656,7 @@ int main(void)
     tcase_add_test(tests, oversized_copies_wait_for_the_own_group_and_for_each_other);
     tcase_add_test(tests, old_versions_and_an_explicit_limit_keep_fixed_parts);
     tcase_add_test(tests, a_passing_peak_leaves_memory_for_idle_clients);
+    tcase_add_test(tests, clients_keep_no_more_than_stays_free_below_the_ceiling);
     tcase_add_test(tests, overhead_lowers_the_default_limit);
     tcase_add_test(tests, a_group_that_loads_a_snapshot_counts_as_before);
     tcase_add_test(tests, an_upgrade_keeps_the_default_limit_as_far_as_it_fits);

@@ -132,15 +132,6 @@ static void keep_cb(void *router, struct shard_peer peer)
     idle_links_keep(((struct router *)router)->shards, peer);
 }
 
-static void check_memory_cb(void *ctx)
-{
-    const struct router *router = ctx;
-
-    if (router->config.check_memory != NULL) {
-        router->config.check_memory(router->config.ctx);
-    }
-}
-
 /* Tells a node whether this one is leaving. A closed link is skipped, since it has no tunnels. If the other node opens
  * a tunnel later, that is refused with TUNNEL_UNFIT. */
 static void announce_state(struct router *router, struct shard_peer to)
@@ -275,7 +266,7 @@ struct router *router_attach(const struct router_config *config)
 {
     struct router *router = calloc(1, sizeof *router);
     const struct tunnels_config links = {config->loop,    config->steps, config->timeouts, accept_cb, is_linked_cb,
-                                         has_capacity_cb, send_cb,       router,           keep_cb,   check_memory_cb};
+                                         has_capacity_cb, send_cb,       router,           keep_cb};
     struct tunnels *tunnels = router != NULL ? tunnels_new(&links) : NULL;
 
     if (tunnels == NULL) {

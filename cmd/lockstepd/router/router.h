@@ -29,7 +29,6 @@ struct router_config {
     bool (*accept)(void *ctx, struct tunnel *tunnel); /* as in tunnels_config */
     bool (*is_fit)(void *ctx, struct group *group);   /* true if this node can serve the group now */
     void *ctx;
-    void (*check_memory)(void *ctx); /* as in tunnels_config */
 };
 
 /* Counts requests of this node's non-cluster clients, while there are several shards. */

@@ -185,13 +185,6 @@ static void notify_end(struct tunnel *t, const struct tunnel_end *end)
     }
 }
 
-static void check_memory(const struct tunnels *all)
-{
-    if (all->config.check_memory != NULL) {
-        all->config.check_memory(all->config.ctx);
-    }
-}
-
 /* Ends the tunnels to a peer, except those that their owners open from inside the callbacks. */
 static void end_all(struct tunnel_peer *peer, bool opened_only, enum tunnel_reason reason)
 {
@@ -329,7 +322,7 @@ bool tunnels_receive(struct tunnels *all, struct shard_peer from, const uint8_t 
         peer->announced.is_leaving = true;
         end_all(peer, true, TUNNEL_UNFIT);
     }
-    check_memory(all);
+    (void)deferred_checkpoint(all->config.steps);
     return true;
 }
 
@@ -475,7 +468,7 @@ static void step_cb(struct deferred_call *step)
         list_take(&woken, &all->woken);
         while (!list_empty(&woken)) {
             work(LIST_OWNER(woken.next, struct tunnel, woken));
-            check_memory(all);
+            (void)deferred_checkpoint(all->config.steps);
         }
         flush_all(all);
     } while (!list_empty(&all->woken) && ++rounds < ROUNDS_MAX);

@@ -72,7 +72,7 @@ struct tunnel {
 
 struct tunnels_config {
     uv_loop_t *loop;
-    struct deferred_queue *steps;
+    struct deferred_queue *steps; /* its checkpoint follows each frame and `work` callback, and may close any tunnel */
     struct timeouts *timeouts;
     /* Called when a node has opened a tunnel. Sets `ops` and `owner`, or returns false to refuse with TUNNEL_UNFIT. */
     bool (*accept)(void *ctx, struct tunnel *tunnel);
@@ -81,8 +81,6 @@ struct tunnels_config {
     bool (*send)(void *ctx, struct shard_peer to, struct iovec frame); /* as shards_send */
     void *ctx;
     void (*keep)(void *ctx, struct shard_peer peer); /* optional: called at each tick for each link in use */
-    /* Optional: called after each frame and each `work` callback. It may close any tunnel. */
-    void (*check_memory)(void *ctx);
 };
 
 /* Returns NULL if out of memory. */

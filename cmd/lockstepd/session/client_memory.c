@@ -42,12 +42,6 @@ static void evict(struct session *s)
         remote_evict(s->remote);
     } else {
         conn_close(s->conn, "maxmemory-clients reached");
-        s->is_evicted = true; /* the session may last until the loop iteration ends, but its output need not */
-        multi_drop_reply(s);
-        replies_drop_waiting(s);
-        if (s->tracking != NULL && tracking_own_changes(s) != NULL) {
-            own_changes_free_names(tracking_own_changes(s));
-        }
     }
 }
 
@@ -82,10 +76,20 @@ void client_memory_evict(void *ctx)
     }
 }
 
-void client_memory_recount(struct sessions *owner)
+/* The session of a closing connection lasts until the next checkpoint, but its output need not. */
+static void drop_output(struct session *s)
+{
+    multi_drop_reply(s);
+    replies_drop_waiting(s);
+    if (s->tracking != NULL && tracking_own_changes(s) != NULL) {
+        own_changes_free_names(tracking_own_changes(s));
+    }
+}
+
+bool client_memory_recount(struct sessions *owner)
 {
     if (!account_is_short(owner->config->account)) {
-        return;
+        return false;
     }
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
         if (s->remote != NULL) {
@@ -96,4 +100,20 @@ void client_memory_recount(struct sessions *owner)
     }
     server_check_memory(node_server(owner->node));
     server_free_lost_output(node_server(owner->node));
+    for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
+        if (conn_is_closing(s->conn)) {
+            drop_output(s);
+        }
+    }
+    return true;
+}
+
+bool client_memory_checkpoint(struct sessions *owner)
+{
+    if (owner->node == NULL || node_server(owner->node) == NULL) {
+        return true;
+    }
+    const bool is_short = account_check_is_due(owner->config->account) && client_memory_recount(owner);
+    server_release_departing(node_server(owner->node));
+    return !is_short;
 }

@@ -10,16 +10,21 @@
 /* About what the allocator adds to a small block. */
 #define CLIENT_BLOCK_BYTES 16u
 
-/* The slow path of client_memory_check. */
-void client_memory_recount(struct sessions *owner);
+/* The slow path of client_memory_check. Returns true if memory is short. */
+bool client_memory_recount(struct sessions *owner);
 /* Call at each request, reply and push message. A client is usually counted once in a loop iteration, and all may grow
  * within one. So if much was allocated and memory is short, this counts all of them. It may close any connection. */
 static inline void client_memory_check(struct sessions *owner)
 {
-    if (account_is_stale(owner->config->account)) {
-        client_memory_recount(owner);
+    if (account_check_is_due(owner->config->account)) {
+        (void)client_memory_recount(owner);
     }
 }
+
+/* Like client_memory_check, and it also ends evicted sessions. Call it only while no session's function runs.
+ * Returns false if further work should wait for the next loop iteration: some memory is freed only when this one ends.
+ */
+bool client_memory_checkpoint(struct sessions *owner);
 
 /* These implement callbacks of server_config. */
 size_t client_memory_bytes(const void *session);

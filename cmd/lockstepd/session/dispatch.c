@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/session/checks.h"
+#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/messages/monitor.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/fill.h"
@@ -378,6 +379,7 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     if (argc == 0) {
         return s->paused == 0;
     }
+    client_memory_check(owner);
     const struct command_entry *entry = command_table_find(owner->commands, argv[0].iov_base, argv[0].iov_len);
     s->last_ms = uv_now(owner->loop);
     s->last = entry;

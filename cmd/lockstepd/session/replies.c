@@ -275,7 +275,6 @@ static void count_request(struct sessions *owner)
 {
     struct unanswered *u = &owner->unanswered;
 
-    client_memory_check(owner);
     u->n++;
     if (++u->n_unasked == 0) {
         const uint64_t held = 2 * u->n * ACCOUNT_REQUEST_BYTES; /* they may take their memory only later */

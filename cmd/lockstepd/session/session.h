@@ -117,11 +117,10 @@ struct session {
     /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
      * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward/forward.h). */
     bool is_routed;
-    bool takes_redirects;  /* set by CLIENT CAPA */
-    bool speaks_memcached; /* it has connected to memcached-port, and knows no redirects */
-    bool closes;           /* close the connection once all requests are answered */
-    bool is_evicted;       /* the connection is closing for lack of memory, so nothing more is kept for it */
-    bool input_ended;      /* the client can send nothing more */
+    bool takes_redirects;                /* set by CLIENT CAPA */
+    bool speaks_memcached;               /* it has connected to memcached-port, and knows no redirects */
+    bool closes;                         /* close the connection once all requests are answered */
+    bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* each is NULL until the client sets it */
     /* Limits */
     bool is_pending; /* it is not decided yet whether the client may stay (users/connection_limits.h) */

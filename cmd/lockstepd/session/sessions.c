@@ -205,6 +205,19 @@ static void config_changed_cb(void *ctx)
     }
 }
 
+static bool checkpoint_cb(struct deferred_queue *steps)
+{
+    return client_memory_checkpoint(LIST_OWNER(steps, struct sessions, steps));
+}
+
+static void iteration_end_cb(void *ctx)
+{
+    struct sessions *sessions = ctx;
+
+    (void)client_memory_checkpoint(sessions);
+    sessions->hooks.iteration_end(sessions);
+}
+
 void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbacks)
 {
     *callbacks = (struct node_sessions){
@@ -226,7 +239,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .compare_user = permissions_compare_user,
         .frame = frame_cb,
         .linked = linked_cb,
-        .iteration_end = sessions->hooks.iteration_end,
+        .iteration_end = iteration_end_cb,
         .leaders_changed = leaders_changed_cb,
         .config_changed = config_changed_cb,
         .ctx = sessions,
@@ -251,6 +264,7 @@ bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *lo
     sessions->saves.start_s = (uint64_t)time(NULL);
     timeouts_init(&sessions->timeouts, loop);
     deferred_queue_init(&sessions->steps, loop);
+    sessions->steps.checkpoint = checkpoint_cb;
     watchers_init(&sessions->watchers, loop, &sessions->steps);
     (void)uv_timer_init(loop, &sessions->cron);
     sessions->cron.data = sessions;

@@ -6,10 +6,13 @@
 #include "base/refusable.h"
 
 /* Measuring memory takes some microseconds, so it is repeated only after this many bytes and this part of the free
- * memory, or after this much time. */
+ * memory, or after this much time. Near the fatal limit it is repeated after a part of what is left. */
 #define UNMEASURED_BYTES ((uint64_t)2 * 1024 * 1024)
 #define UNMEASURED_PART 16u
+#define UNMEASURED_LAST_PART 8u
 #define CLAIM_INTERVAL_US 1000u
+/* Memory is short while less than this part of the limit is free. */
+#define SHORT_PART 16u
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
 /* Within a tick, the heap is trimmed again only after the process has grown by this part of the limit. */
@@ -22,7 +25,16 @@ thread_local uint64_t account_allocated_bytes;
 
 static uint64_t unmeasured_max(const struct account *a)
 {
-    return max_u64(UNMEASURED_BYTES, account_free(a) / UNMEASURED_PART);
+    const uint64_t left = a->fatal_bytes != 0 ? saturating_sub(a->fatal_bytes, a->used_bytes) : UINT64_MAX;
+    const uint64_t least = min_u64(UNMEASURED_BYTES, max_u64(left / UNMEASURED_LAST_PART, ACCOUNT_LARGE_BYTES));
+
+    return max_u64(least, account_free(a) / UNMEASURED_PART);
+}
+
+/* True if much was allocated since the last measurement. */
+static bool is_stale(const struct account *a)
+{
+    return account_allocated_bytes > a->due_bytes;
 }
 
 static void measure(struct account *a)
@@ -30,6 +42,7 @@ static void measure(struct account *a)
     a->used_bytes = a->measure(a->ctx);
     a->granted_bytes = 0;
     a->due_bytes = account_allocated_bytes + unmeasured_max(a);
+    a->check_due_bytes = min_u64(a->check_due_bytes, a->due_bytes);
     a->is_trimmed = a->is_trimmed && a->used_bytes < a->trimmed_bytes + a->limit_bytes / TRIMMED_PART;
     a->interpreters.bytes_max = saturating_sub(a->limit_bytes + a->interpreters.bytes, a->used_bytes) / 2;
     if (a->measured != NULL) {
@@ -60,6 +73,7 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
         trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
     }
     a->is_trimmed = false;
+    a->check_due_bytes = account_free(a) < limit_bytes / SHORT_PART ? 0 : a->check_due_bytes;
 }
 
 /* Returns true if `needed` bytes are free, or can be made free. */
@@ -81,7 +95,9 @@ static bool make_free(struct account *a, uint64_t needed)
 bool account_is_short(struct account *a)
 {
     measure(a);
-    return !make_free(a, a->limit_bytes / 16);
+    const bool is_short = !make_free(a, a->limit_bytes / SHORT_PART);
+    a->check_due_bytes = a->due_bytes;
+    return is_short;
 }
 
 /* An interpreter collects its garbage only a little above its limit. So less than it holds needs to be free here. */
@@ -102,7 +118,7 @@ bool account_grants(struct account *a, uint64_t held, uint64_t more)
     if (a == NULL || held + more < ACCOUNT_LARGE_BYTES) {
         return true;
     }
-    if (a->granted_bytes + more > unmeasured_max(a) || account_is_stale(a) || needed > account_free(a)) {
+    if (a->granted_bytes + more > unmeasured_max(a) || is_stale(a) || needed > account_free(a)) {
         measure(a);
     }
     if (!make_free(a, needed)) {
@@ -164,7 +180,7 @@ bool account_reserve_below(struct account *a, uint64_t bytes, uint64_t most)
 bool account_keeps_reply(struct account *a, size_t bytes)
 {
     if (a == NULL || bytes <= ACCOUNT_REQUEST_BYTES || bytes >= REFUSABLE_BYTES_MIN || a->fatal_bytes == 0 ||
-        (!account_is_stale(a) && account_free(a) > 0)) {
+        (!is_stale(a) && account_free(a) > 0)) {
         return true;
     }
     return account_reserve_below(a, 0, a->limit_bytes + saturating_sub(a->fatal_bytes, a->limit_bytes) / 4);

@@ -53,6 +53,7 @@ struct account {
     uint64_t refusals;
     /* private */
     uint64_t due_bytes;         /* the value of account_allocated_bytes from which the last measurement is too old */
+    uint64_t check_due_bytes;   /* the same for the last account_is_short */
     uint64_t granted_bytes;     /* granted since the last measurement */
     bool is_trimmed;            /* trimmed since the last tick, or since a large claim ended */
     uint64_t trimmed_bytes;     /* what the process used after that */
@@ -67,10 +68,10 @@ struct account {
 void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
 /* Takes back lent memory if little is free. Call it in each loop iteration, since data grows without reserving. */
 void account_reclaim(struct account *account);
-/* True if much was allocated since the last measurement. */
-static inline bool account_is_stale(const struct account *account)
+/* True if account_is_short should be called: much was allocated since its last call, or a tick found memory short. */
+static inline bool account_check_is_due(const struct account *account)
 {
-    return account != NULL && account_allocated_bytes > account->due_bytes;
+    return account != NULL && account_allocated_bytes >= account->check_due_bytes;
 }
 /* Measures. Returns true if less than a sixteenth of the limit is free, after taking back all that can be. */
 bool account_is_short(struct account *account);

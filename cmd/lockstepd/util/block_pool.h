@@ -3,13 +3,13 @@
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_BLOCK_POOL_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_BLOCK_POOL_H
 
+#include <stdint.h>
 #include <stdlib.h>
 
-#ifdef __SANITIZE_ADDRESS__
-#define BLOCK_POOL_MAX 0u /* otherwise ASan would miss a use after block_pool_put */
-#else
-#define BLOCK_POOL_MAX 16384u
-#endif
+/* The most blocks that a pool keeps. */
+extern unsigned block_pool_max;
+/* Sets that number for a process that may use so much memory. */
+void block_pools_fit(uint64_t memory_bytes);
 
 struct block_pool {
     /* private */
@@ -39,7 +39,7 @@ static inline void block_pool_put(struct block_pool *spares, void *memory)
 {
     struct pooled_block *block = memory;
 
-    if (spares->n == BLOCK_POOL_MAX) {
+    if (spares->n >= block_pool_max) {
         free(block);
         return;
     }

@@ -3,19 +3,23 @@
 static void idle_cb(uv_idle_t *idle)
 {
     struct deferred_queue *steps = idle->data;
-    struct list due;
+    struct list end; /* calls that are scheduled from here on follow it, and run in the next iteration */
 
-    (void)uv_idle_stop(idle);
-    list_take(&due, &steps->waiting);
-    while (!list_empty(&due)) {
-        struct deferred_call *step = LIST_OWNER(due.next, struct deferred_call, link);
+    list_push(&steps->waiting, &end);
+    for (bool goes_on = true; goes_on && steps->waiting.next != &end; goes_on = deferred_checkpoint(steps)) {
+        struct deferred_call *step = LIST_OWNER(steps->waiting.next, struct deferred_call, link);
         list_remove(&step->link);
-        step->run(step); /* calls scheduled from here run in the next iteration */
+        step->run(step);
+    }
+    list_remove(&end);
+    if (list_empty(&steps->waiting)) {
+        (void)uv_idle_stop(idle);
     }
 }
 
 void deferred_queue_init(struct deferred_queue *steps, uv_loop_t *loop)
 {
+    steps->checkpoint = NULL;
     list_init(&steps->waiting);
     (void)uv_idle_init(loop, &steps->idle);
     steps->idle.data = steps;

@@ -17,6 +17,9 @@ struct deferred_call {
 };
 
 struct deferred_queue {
+    /* public, optional: called after each call, and by a long call between its parts. It may cancel any call. If it
+     * returns false, the remaining calls wait for the next iteration. */
+    bool (*checkpoint)(struct deferred_queue *steps);
     /* private */
     uv_idle_t idle; /* active while calls are waiting, so that the loop does not sleep */
     struct list waiting;
@@ -25,6 +28,11 @@ struct deferred_queue {
 void deferred_queue_init(struct deferred_queue *steps, uv_loop_t *loop);
 /* No deferred call runs after this. The loop must run one more iteration before the memory is released. */
 void deferred_queue_close(struct deferred_queue *steps);
+
+static inline bool deferred_checkpoint(struct deferred_queue *steps)
+{
+    return steps->checkpoint == NULL || steps->checkpoint(steps);
+}
 
 void deferred_init(struct deferred_call *step);
 /* Run the call once, in the next loop iteration. */

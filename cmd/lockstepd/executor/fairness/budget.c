@@ -100,7 +100,8 @@ bool exec_user_is_over_budget(const struct executor *ex, struct exec_user user)
 bool exec_user_has_leftovers(const struct executor *ex, struct exec_user user)
 {
     const struct share *share = shares_find(&ex->scheduler.shares, user);
+    const struct account *account = ex->config.account;
+    const uint64_t fitting = max_u64(account_free(account), account_cache_bytes(account)) / 2;
 
-    return share != NULL &&
-           share->leftover_bytes > min_u64(ex->config.queue_bytes_max, account_cache_bytes(ex->config.account) / 2);
+    return share != NULL && share->leftover_bytes > min_u64(ex->config.queue_bytes_max, fitting);
 }

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
+#include "cmd/lockstepd/util/block_pool.h"
 #include "net/server.h"
 #include "store/address_space.h"
 #include "store/eviction.h"
@@ -17,6 +18,10 @@
 #define REFRESH_MS 1000u
 /* About what an idle connection and its session take. */
 #define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
+/* About what the kernel charges to a cgroup for a connection, without its buffers. */
+#define SOCKET_BYTES ((uint64_t)2 * 1024)
+/* A node that has nothing left still serves an operator. */
+#define CLIENTS_BYTES_MIN ((uint64_t)512 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
  * free. */
 #define BURST_PART 16u
@@ -57,11 +62,22 @@ static void set_default(const struct node_memory *m)
     c->maxmemory_default = !m->is_shared ? c->maxmemory_safe : fits > least ? fits : least;
 }
 
+static struct server_stats client_stats(const struct node_memory *m)
+{
+    struct server_stats stats = {0};
+
+    if (node_server(m->node) != NULL) {
+        server_stats(node_server(m->node), &stats);
+    }
+    return stats;
+}
+
 static uint64_t measure_cb(void *ctx)
 {
     const struct node_memory *m = ctx;
+    const uint64_t sockets = m->budget.counts_mappings ? 0 : client_stats(m).sockets * SOCKET_BYTES;
 
-    return machine_memory_used(&m->budget, m->held_bytes);
+    return machine_memory_used(&m->budget, m->held_bytes) + sockets;
 }
 
 static void trim_cb(void *ctx)
@@ -81,16 +97,6 @@ static uint64_t flying_cb(void *ctx)
         bytes += replica_is_leader(group_replica(group)) ? executor_flying_bytes(group_executor(group)) : 0;
     }
     return bytes;
-}
-
-static struct server_stats client_stats(const struct node_memory *m)
-{
-    struct server_stats stats = {0};
-
-    if (node_server(m->node) != NULL) {
-        server_stats(node_server(m->node), &stats);
-    }
-    return stats;
 }
 
 static uint64_t client_bytes(const struct node_memory *m)
@@ -422,15 +428,27 @@ uint64_t node_memory_calm(const struct node_memory *m)
     return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 }
 
-/* The memory for clients: the planned amount, less if the account is short. They keep a sixteenth of the budget beside
- * what their connections take when idle, so that a passing peak closes none of those. */
+/* What clients may keep although the account is short, so that a passing peak closes none of them: their connections,
+ * and a sixteenth of the budget, but only while as much stays free below the ceiling.
+ *
+ * Their count misses some bookkeeping, such as that of requests to other shards. That part is measured like any other
+ * memory, and so lowers this amount. */
+static uint64_t clients_least(const struct node_memory *m)
+{
+    const uint64_t idle = client_stats(m).current * IDLE_CLIENT_BYTES, usual = idle + m->budget.bytes / 16;
+    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m));
+    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), CLIENTS_BYTES_MIN);
+
+    return m->account.fatal_bytes != 0 ? min_u64(usual, safe) : usual;
+}
+
+/* The memory for clients: the planned amount, less if the account is short. */
 static uint64_t clients_left(const struct node_memory *m)
 {
     const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
     const uint64_t left = saturating_sub(m->account.limit_bytes, used_without_clients(m));
-    const uint64_t least = m->budget.bytes / 16 + client_stats(m).current * IDLE_CLIENT_BYTES;
 
-    return min_u64(max_u64(left, least), planned);
+    return min_u64(max_u64(left, clients_least(m)), planned);
 }
 
 static void limit_clients(void *ctx)
@@ -606,6 +624,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     m->members.groups_max = find_groups_max(m);
     node_buffers_tick(m, now_ms);
+    block_pools_fit(m->budget.bytes);
     member_memory_tick(&m->members, node_first_group(m->node), now_ms);
     node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {
@@ -616,9 +635,6 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     tick_account(m, work_bytes(m));
     limit_traffic(m);
     node_memory_enforce(m);
-    if (node_server(m->node) != NULL && client_bytes(m) > node_config(m->node)->maxmemory_clients_most) {
-        server_check_memory(node_server(m->node)); /* committed entries take the memory of clients that keep still */
-    }
     note_claims(m);
 }
 

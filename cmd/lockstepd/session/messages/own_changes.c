@@ -93,7 +93,7 @@ void own_changes_add(struct own_changes *own, struct list *open, const struct gr
     struct session *s = own->session;
 
     client_memory_check(s->owner);
-    if (s->is_evicted) {
+    if (conn_is_closing(s->conn)) {
         return;
     }
     struct message *m = message_open(own, open, group);

@@ -20,7 +20,7 @@ struct resp_buffer *push_body(struct shared **body)
 void push_send(struct session *to, const struct push_head *head, struct shared *body)
 {
     client_memory_check(to->owner);
-    if (to->is_evicted) {
+    if (conn_is_closing(to->conn)) {
         return;
     }
     const struct reply_position place = replies_reserve(to);

@@ -230,7 +230,8 @@ static void take_key(void *ctx, struct iovec name, unsigned use)
     struct tracking *t = s->tracking;
     const bool may_write = s->in_multi || (use & KEY_RW) != 0; /* a transaction or script may write, then read */
 
-    if (!remember(s->owner->trackings, t, name,
+    if (!conn_is_closing(s->conn) &&
+        !remember(s->owner->trackings, t, name,
                   t->own != NULL && (may_write || own_changes_are_coming(t->own, s->at->group)))) {
         conn_close(s->conn, "out of memory: the client could not be notified of changes any more");
     }

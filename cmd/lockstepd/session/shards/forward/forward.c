@@ -7,7 +7,6 @@
 #include "cmd/lockstepd/executor/routing/seal.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/router/upstream.h"
-#include "cmd/lockstepd/session/client_memory.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
@@ -260,17 +259,6 @@ static void free_cb(void *ctx)
     free(all);
 }
 
-/* Tunnels run between the sessions' callbacks, so the sessions of evicted clients can end here. */
-static void check_memory_cb(void *remotes)
-{
-    struct sessions *sessions = ((struct remotes *)remotes)->sessions;
-
-    client_memory_check(sessions);
-    if (node_server(sessions->node) != NULL) {
-        server_release_departing(node_server(sessions->node));
-    }
-}
-
 bool forward_attach(struct sessions *sessions)
 {
     struct forwarding *all = calloc(1, sizeof *all + node_groups(sessions->node) * sizeof all->away[0]);
@@ -280,7 +268,7 @@ bool forward_attach(struct sessions *sessions)
     }
     all->router =
         router_attach(&(struct router_config){sessions->node, sessions->loop, &sessions->steps, &sessions->timeouts,
-                                              remotes_accept, remotes_are_fit, &all->remotes, check_memory_cb});
+                                              remotes_accept, remotes_are_fit, &all->remotes});
     if (all->router == NULL) {
         free(all);
         return false;

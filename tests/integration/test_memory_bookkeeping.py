@@ -1,0 +1,92 @@
+"""What a full node keeps for each key, channel or subrequest is far larger than the bytes that name them. The limits are
+real, so the system ends a node that passes its own."""
+
+import contextlib
+
+from cluster import Client, RespError, wait_for
+from harness import expect, expect_equal, test
+from test_memory import MIB
+from test_memory_account import TIMEOUT_S, account
+from test_memory_queues import flood, many_files, takes_write
+from test_memory_replies import HERE, THERE, full_nodes, two_shards
+
+NO_SWAP = "ulimit -f 200000; "
+
+
+def names(n: int, prefix: str = "") -> list[str]:
+    return [f"{prefix}{i:x}" for i in range(n)]
+
+
+@test
+def the_subrequests_of_reads_across_shards_do_not_add_up() -> None:
+    """No client is charged for them."""
+    with many_files(), two_shards([96], [2048]) as cluster:
+        near = cluster.nodes[0]
+        for tag in HERE, THERE:
+            near.call("MSET", *[word for name in names(500, tag + "name:" + "n" * 200) for word in (name, 1)])
+        flood(near, 5000, Client.encode("KEYS", "*name:*"))
+
+
+@test
+def the_writes_across_shards_of_evicted_clients_do_not_add_up() -> None:
+    """Their sockets stay until the loop iteration ends. Afterwards the node keeps little for later requests."""
+    with many_files(), two_shards([96], [2048]) as cluster:
+        near = cluster.nodes[0]
+        before = account(near, "used")
+        for request in ("DBSIZE",), ("MSET", HERE + "key", 1, THERE + "key", 1):
+            flood(near, 6000, Client.encode(*request) * 5)
+        wait_for(lambda: account(near, "used") < before + 14 * MIB, what="the memory to be given back")
+
+
+@test
+def one_read_of_very_many_tracked_keys_leaves_a_node_alive() -> None:
+    with full_nodes([128]) as (node,):
+        flood(node, 1, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON")
+              + Client.encode("MGET", *names(400000)))
+
+
+@test
+def a_few_clients_with_very_many_channels_leave_a_node_alive() -> None:
+    with full_nodes([96]) as (node,):
+        for command in "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE":
+            flood(node, 40, Client.encode(command, *names(65000, HERE)))
+
+
+@test
+def the_channels_of_a_larger_node_leave_a_small_one_alive() -> None:
+    """The small node can't know them all, and so sends every message."""
+    with two_shards([96], [2048]) as cluster, cluster.nodes[1].client(TIMEOUT_S) as subscriber:
+        small = cluster.nodes[0]
+        for batch in range(8):
+            channels = names(50000, f"{batch}:")
+            subscriber.send("SUBSCRIBE", *channels)
+            for _ in channels:
+                subscriber.read()
+        small.check_alive()
+        small.call("PUBLISH", "7:0", "news")
+        expect_equal(subscriber.read(), [b"message", b"7:0", b"news"], "the message")
+        expect(takes_write(small), "the small node takes no write")
+
+
+def expect_wide_requests_are_survived(near_mib: int, far_mib: int, n_keys: int, wrapper: str = "") -> None:
+    keys = names(n_keys)
+    with two_shards([near_mib], [far_mib], wrapper) as cluster:
+        near = cluster.nodes[0]
+        for command in ("MGET",), ("DEL",), ("IDMP", "p", 1, "UNLINK"):
+            with contextlib.suppress(RespError, ConnectionError, EOFError), near.client(TIMEOUT_S) as client:
+                client.once(*command, *keys)
+            for node in cluster.nodes:
+                node.check_alive()
+        expect_equal(near.call("EXISTS", *names(20000, "absent")), 0, "the reply to a request that fits")
+
+
+@test
+def requests_with_very_many_keys_leave_their_coordinator_alive() -> None:
+    for wrapper in "", NO_SWAP:
+        expect_wide_requests_are_survived(128, 128, 400000, wrapper)
+
+
+@test
+def requests_with_very_many_keys_leave_a_small_participant_alive() -> None:
+    for wrapper in "", NO_SWAP:
+        expect_wide_requests_are_survived(2048, 96, 1000000, wrapper)
