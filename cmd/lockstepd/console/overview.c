@@ -106,7 +106,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     troubles |= of_scratch[node_tiering(s->owner->node)->state];
     troubles |= host_has_data_in_memory() ? TROUBLE_DATA_IN_MEMORY : 0u;
     troubles |= node_buffers(s->owner->node)->declined_bytes != 0 ? TROUBLE_DECLINES : 0u;
-    troubles |= node_buffers(s->owner->node)->is_outgrown ? TROUBLE_OUTGROWN : 0u;
+    troubles |= node_buffers(s->owner->node)->outgrown.is_outgrown ? TROUBLE_OUTGROWN : 0u;
     troubles |= shards_refuse_keys(s->owner->shards) ? TROUBLE_REFUSES_KEYS : 0u;
     troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {

@@ -11,11 +11,6 @@
 #define CHECK_MS 1000u
 /* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
 #define DECLINED_MS 10000u
-/* The buffers for loading a snapshot, and with some slack, those for receiving and loading one. */
-#define READER_BYTES ((uint64_t)8 * 1024 * 1024)
-#define TRANSFER_BYTES ((uint64_t)20 * 1024 * 1024)
-/* What a load may add between two checks. */
-#define START_MARGIN_BYTES ((uint64_t)6 * 1024 * 1024)
 
 static uint64_t used_bytes(struct node_memory *m)
 {
@@ -89,80 +84,6 @@ static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
     return account_reserve_below(&m->account, bytes, max_u64(m->budget.bytes - spare, node_memory_calm(m) + spare / 2));
 }
 
-/* --- Data that outgrows a learner --------------------------------------------------------------------------------- */
-
-/* True if the limit of the data takes no account of this node's memory. */
-static bool votes_nowhere(const struct node_memory *m)
-{
-    bool votes = false;
-
-    for (unsigned i = 0; i < node_groups(m->node) && !votes; i++) {
-        votes = replica_is_voter(group_replica(node_group(m->node, i)));
-    }
-    return !votes;
-}
-
-/* Returns the size above which a learner's data is more than it would allow as a voter, grace included. */
-static uint64_t voter_bytes(const struct node_memory *m)
-{
-    return m->members.own.bytes * m->budget.n_groups / 8 * 9;
-}
-
-static bool is_outgrown(const struct node_memory *m)
-{
-    uint64_t bytes = 0;
-
-    if (m->account.fatal_bytes == 0 || !votes_nowhere(m)) {
-        return false;
-    }
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        const struct store *store = group_store(node_group(m->node, i));
-        bytes += saturating_sub(store_resident_memory(store, false), store_cold_memory(store));
-    }
-    return bytes > voter_bytes(m);
-}
-
-/* Returns the memory up to which an outgrown learner applies entries. The rest is for fetching a snapshot, or for its
- * next start, which reads a whole segment of the log beside the data. */
-static uint64_t learner_ceiling(const struct node_memory *m)
-{
-    const struct config *c = node_config(m->node);
-    const uint64_t segment = max_u64(c->wal_segment_bytes, c->entry_bytes_max);
-    const uint64_t margin = max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment + START_MARGIN_BYTES));
-
-    return m->budget.bytes - min_u64(margin, m->budget.bytes / 2);
-}
-
-/* A snapshot is installed if the learner can then go on, or if a voter of its size could hold the data. At a start,
- * any data that fits is loaded. */
-static bool can_load_cb(void *ctx, bool is_start)
-{
-    struct node_memory *m = ctx;
-    const uint64_t most = is_start ? saturating_sub(m->budget.bytes, START_MARGIN_BYTES)
-                                   : max_u64(learner_ceiling(m) + READER_BYTES, voter_bytes(m) + TRANSFER_BYTES);
-    const bool can = m->account.fatal_bytes == 0 || !votes_nowhere(m) || account_reserve_below(&m->account, 0, most);
-
-    m->buffers.has_refused_load |= !can;
-    return can;
-}
-
-static void check_learner(struct node_memory *m)
-{
-    struct node_buffers *b = &m->buffers;
-    const bool was_outgrown = b->is_outgrown;
-    bool lacks_dataset = false;
-
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        lacks_dataset = lacks_dataset || replica_lacks_dataset(group_replica(node_group(m->node, i)));
-    }
-    b->has_refused_load = b->has_refused_load && lacks_dataset;
-    b->is_outgrown = b->has_refused_load || (lacks_dataset && was_outgrown) || is_outgrown(m);
-    if (b->is_outgrown && !was_outgrown) {
-        node_log(m->node, 1,
-                 "the data is too large for the memory of this learner: give it as much as the voters have");
-    }
-}
-
 /* --- Entries that can't be swapped -------------------------------------------------------------------------------- */
 
 /* Returns NULL if `needed` more bytes keep the process within `most`, or if the copies of the entry can be swapped.
@@ -220,7 +141,7 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
     struct node_memory *m = ctx;
     const uint64_t bytes = store_join_bytes(data, len);
 
-    if (is_outgrown(m) && !account_reserve_below(&m->account, 0, learner_ceiling(m))) {
+    if (!outgrown_can_apply(m)) {
         return false;
     }
     return bytes < SWAPPABLE_BYTES_MIN ||
@@ -242,7 +163,7 @@ void node_buffers_start(struct node_memory *m)
     swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, need_rescue_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
-    m->windows.can_load = can_load_cb;
+    m->windows.can_load = outgrown_can_load;
     m->windows.ctx = m;
 }
 
@@ -257,7 +178,7 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
         return;
     }
     b->check_ms = now_ms + CHECK_MS;
-    check_learner(m);
+    outgrown_tick(m);
     const uint64_t most = traffic_bytes_max(m->budget.n_groups);
     const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
     const char *why = is_small ? why_not_swapped(m, most) : NULL;

@@ -1,21 +1,19 @@
 /* Decides what becomes of a large buffer that would take the node to its memory limit. The copies of an entry are
  * swapped (swap.h), and those of a reply are refused (base/refusable.h). A follower that can't swap declines the entry
- * (consensus/entries/declined.h), and makes room for it at the cost of its clients. A learner that the data has filled
- * declines all entries, and loads no snapshot that would fill it. Loop thread only. */
+ * (consensus/entries/declined.h), and makes room for it at the cost of its clients. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_BUFFERS_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_BUFFERS_H
 
 #include <stdint.h>
 
-struct node_memory;
+#include "cmd/lockstepd/node/limits/outgrown.h"
 
 /* node_memory embeds this struct. */
 struct node_buffers {
     /* public, read only */
     uint64_t declined_bytes; /* the size of an entry that this node has declined lately, or 0 */
-    bool is_outgrown;        /* this node is a learner, and too small for the data */
+    struct outgrown outgrown;
     /* private */
-    bool has_refused_load; /* a snapshot from another node did not fit, and a group still lacks its dataset */
     uint64_t declined_until_ms;
     bool blocks_commit; /* that entry was not committed, so no snapshot can take its place */
     uint64_t now_ms;    /* the time of the last tick */
