@@ -1,4 +1,6 @@
 /* Clients and links that take no more: what waits, at which node, and until when. */
+#include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/util/account.h"
 #include "cmd/lockstepd/util/channels.h"
 #include "tests/unit/executor_remote.h"
 #include "tests/unit/suite.h"
@@ -92,6 +94,39 @@ START_TEST(replies_of_writes_beyond_the_bound_are_told_in_order)
     turn();
     fake_commit(ex);
     ck_assert_uint_eq(replies_sent(&reset), 3);
+}
+END_TEST
+
+static uint64_t measure_cb(void *ctx)
+{
+    (void)ctx;
+    return 64u << 20;
+}
+
+static void trim_cb(void *ctx)
+{
+    (void)ctx;
+}
+
+START_TEST(small_frames_of_replies_do_not_add_up_when_memory_is_short)
+{
+    struct account account = {.measure = measure_cb, .trim = trim_cb};
+    bool reset;
+
+    fill_key_a(4u << 20);
+    account_tick(&account, 64u << 20, 0);
+    link_bytes = 4u << 20;
+    for (unsigned i = 0; i < 5; i++) {
+        forwarded(5, 100 + i, i == 0 ? "GETEX a PERSIST" : "INCR count");
+        turn();
+        fake_commit(ex);
+        executor_flush(ex);
+        ex->config.account = &account;
+    }
+    ex->config.account = NULL;
+    link_bytes = 0;
+    ck_assert_uint_eq(replies_sent(&reset), 1);
+    ck_assert(reset);
 }
 END_TEST
 
@@ -397,6 +432,7 @@ int main(void)
     tcase_add_test(tcase, reads_wait_while_the_link_has_enough_to_do);
     tcase_add_test(tcase, a_write_takes_the_waiting_reads_before_it_along);
     tcase_add_test(tcase, replies_of_writes_beyond_the_bound_are_told_in_order);
+    tcase_add_test(tcase, small_frames_of_replies_do_not_add_up_when_memory_is_short);
     tcase_add_test(tcase, a_session_that_said_stop_waits_until_it_says_go);
     tcase_add_test(tcase, a_link_that_breaks_ends_a_stop);
     tcase_add_test(tcase, a_waiting_read_goes_back_when_leadership_is_lost);

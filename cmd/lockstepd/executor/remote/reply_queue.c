@@ -91,7 +91,7 @@ static bool may_grow(const struct executor_config *config, const struct reply_qu
     if (config->replies_bytes_max != 0 && reply_queue_bytes(q) > config->replies_bytes_max) {
         return false;
     }
-    return q->waiting_bytes < FULL_BYTES || account_reserve(config->account, 0, q->frame.len);
+    return q->waiting_bytes < FULL_BYTES || account_reserve(config->account, ACCOUNT_LARGE_BYTES, q->frame.len);
 }
 
 /* Queue the filled frame. The size limit does not apply to an empty queue. Returns false if the frame is dropped. */
