@@ -39,8 +39,8 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
     }
 }
 
-/* Lua's built-in functions and its garbage collector can't be aborted, but they can pause in the allocator, where they
- * spend most of their time. */
+/* Lua's parser, its built-in functions and its garbage collector run no hook, but they can pause in the allocator,
+ * where they spend most of their time. If they go on allocating after the script was aborted, a block is refused. */
 #define WORK_BLOCK 100u
 #define WORK_PER_ASK ((size_t)512 * 1024)
 
@@ -59,9 +59,11 @@ static const char *reserve(const struct store_scripts *s, size_t bytes)
 static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
 {
     struct store_scripts *s = ctx;
+    const char *refusal = NULL;
     s->work += WORK_BLOCK + bytes;
     if (s->work > WORK_PER_ASK) {
         s->work = 0;
+        refusal = s->skips_host ? NULL : s->ended;
         interpreter_poll_host(s);
     }
     if (bytes == 0) {
@@ -71,7 +73,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
         }
         return NULL;
     }
-    const char *refusal = bytes > old_bytes ? reserve(s, bytes - old_bytes) : NULL;
+    refusal = bytes <= old_bytes ? NULL : refusal != NULL ? refusal : reserve(s, bytes - old_bytes);
     if (refusal != NULL) {
         end_script(s, refusal);
         return NULL;

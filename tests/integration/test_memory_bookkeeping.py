@@ -90,3 +90,14 @@ def requests_with_very_many_keys_leave_their_coordinator_alive() -> None:
 def requests_with_very_many_keys_leave_a_small_participant_alive() -> None:
     for wrapper in "", NO_SWAP:
         expect_wide_requests_are_survived(2048, 96, 1000000, wrapper)
+
+
+@test
+def a_script_that_is_large_once_compiled_leaves_a_node_alive() -> None:
+    functions = "local t = {" + "function() end, " * 200000 + "}"
+    with full_nodes([96]) as (node,):
+        for request in (("SCRIPT", "LOAD", functions), ("EVAL", functions, 0),
+                        ("FUNCTION", "LOAD", "#!lua name=large\n" + functions),
+                        ("EVAL", "return #cjson.decode(ARGV[1])", 0, "[" + "[]," * 1000000 + "1]")):
+            flood(node, 1, Client.encode(*request))
+        expect_equal(node.call("EVAL", "return 1", 0), 1, "the reply to a small script")

@@ -1,9 +1,13 @@
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/sentinel/internal.h"
 #include "cmd/lockstepd/session/session.h"
 
+#define MEMORY_PART 8u          /* all connections together may take this part of the node's memory */
+#define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
 #define TICK_MS 250u
 /* These limits are small because clients may connect without a password. */
 #define ARGUMENTS_MAX 64u
@@ -121,8 +125,42 @@ static void *accepted_cb(void *ctx, struct conn *conn)
 
 static bool request_cb(void *client, struct conn *conn, const struct iovec *argv, unsigned argc)
 {
-    (void)conn;
-    return argc == 0 || !execute(client, argv, argc, true);
+    const bool goes_on = argc == 0 || !execute(client, argv, argc, true);
+
+    conn_count(conn); /* all connections may get replies within one loop iteration */
+    return goes_on;
+}
+
+static size_t memory_cb(const void *client)
+{
+    const struct sentinel_client *c = client;
+
+    return sizeof *c + (size_t)c->n_subscriptions * SUBSCRIPTION_BYTES + (c->name != NULL ? strlen(c->name) : 0) +
+           (c->argv != NULL ? args_bytes(c->argv, c->argc) : 0);
+}
+
+static uint64_t memory_max(const struct config *config)
+{
+    return config->memory_bytes / MEMORY_PART;
+}
+
+/* Closes the connections that take at least the average, so that one pass makes room for many more. */
+static void crowded_cb(void *ctx)
+{
+    const struct sentinel *s = ctx;
+    struct server_stats stats;
+
+    server_stats(s->server, &stats);
+    const uint64_t average = stats.memory / max_u64(stats.current, 1), aim = memory_max(s->config) / 8 * 7;
+    node_log(s->node, 1, "the clients of sentinel-port use more than %llu MB: disconnecting large ones",
+             (unsigned long long)(memory_max(s->config) >> 20));
+    for (struct list *l = s->clients.next; l != &s->clients && stats.memory > aim; l = l->next) {
+        struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
+        if (conn_counted(conn) >= average) {
+            conn_close(conn, "out of memory");
+            server_stats(s->server, &stats);
+        }
+    }
 }
 
 static bool eof_cb(void *client, struct conn *conn)
@@ -166,6 +204,7 @@ static struct server *new_server(struct sentinel *s, const struct sessions *sess
                                               .output_bytes_pause = OUTPUT_BYTES_MAX / 8,
                                               .output_bytes_max = OUTPUT_BYTES_MAX,
                                               .tcp_keepalive_s = sessions->config->tcp_keepalive_s,
+                                              .memory_bytes_max = memory_max(sessions->config),
                                               .backlog = 511,
                                               .first_id = 1,
                                               .ctx = s,
@@ -173,6 +212,8 @@ static struct server *new_server(struct sentinel *s, const struct sessions *sess
                                               .request = request_cb,
                                               .eof = eof_cb,
                                               .closed = closed_cb,
+                                              .memory = memory_cb,
+                                              .crowded = crowded_cb,
                                               .tls_failed = tls_failed_cb});
 }
 

@@ -19,7 +19,7 @@
 /* About what an idle connection and its session take. */
 #define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
 /* About what the kernel charges to a cgroup for a connection, without its buffers. */
-#define SOCKET_BYTES ((uint64_t)2 * 1024)
+#define SOCKET_BYTES ((uint64_t)4 * 1024)
 /* A node that has nothing left still serves an operator. */
 #define CLIENTS_BYTES_MIN ((uint64_t)512 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
@@ -437,7 +437,9 @@ static uint64_t clients_least(const struct node_memory *m)
 {
     const uint64_t idle = client_stats(m).current * IDLE_CLIENT_BYTES, usual = idle + m->budget.bytes / 16;
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m));
-    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), CLIENTS_BYTES_MIN);
+    /* Closing idle connections gives no address space back. */
+    const uint64_t kept = CLIENTS_BYTES_MIN + (m->budget.counts_mappings ? idle : 0);
+    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), kept);
 
     return m->account.fatal_bytes != 0 ? min_u64(usual, safe) : usual;
 }
