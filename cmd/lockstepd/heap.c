@@ -1,6 +1,6 @@
 /* The linker sends the program's calls of malloc and its kin here. They count for the account (util/account.h), and the
  * blocks of node/limits/swap.h become a part of the heap, so that their owners can free them without knowing where they
- * lie. Any large block that would end the process is swapped, whoever asks for it. So no block from here may be freed
+ * lie. A large block that would end the process may be swapped, whoever asks for it. So no block from here may be freed
  * by a shared library.
  *
  * A program without this file gets no such blocks, and is refused none (base/refusable.h). Any thread. */

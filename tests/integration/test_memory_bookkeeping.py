@@ -2,8 +2,9 @@
 real, so the system ends a node that passes its own."""
 
 import contextlib
+import socket
 
-from cluster import Client, RespError, wait_for
+from cluster import HOST, Client, RespError, free_ports, wait_for
 from harness import expect, expect_equal, test
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, account
@@ -101,3 +102,15 @@ def a_script_that_is_large_once_compiled_leaves_a_node_alive() -> None:
                         ("EVAL", "return #cjson.decode(ARGV[1])", 0, "[" + "[]," * 1000000 + "1]")):
             flood(node, 1, Client.encode(*request))
         expect_equal(node.call("EVAL", "return 1", 0), 1, "the reply to a small script")
+
+
+@test
+def the_clients_of_the_sentinel_port_do_not_add_up() -> None:
+    (port,) = free_ports(1)
+    with many_files(), full_nodes([96], ["--sentinel-port", str(port)]) as (node,), contextlib.ExitStack() as stack:
+        for _ in range(49):
+            for _ in range(100):
+                each = stack.enter_context(socket.create_connection((HOST, port)))
+                with contextlib.suppress(ConnectionError):
+                    each.sendall(Client.encode("PING", "x" * 8000)[:7000])
+            expect(takes_write(node), "the node takes no write")

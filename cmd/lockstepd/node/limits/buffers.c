@@ -11,6 +11,7 @@
 #define CHECK_MS 1000u
 /* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
 #define DECLINED_MS 10000u
+#define RESCUED_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 
 static uint64_t used_bytes(struct node_memory *m)
 {
@@ -49,14 +50,14 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
 }
 
-/* Other blocks stay on the heap unless they take the last sixteenth of the memory. One that is larger than the whole
- * memory is probably never filled. */
+/* Other blocks stay on the heap unless they take the last sixteenth of the memory. A very large one stays there anyway:
+ * it is filled gradually, if at all, and its command is stopped by the growth that it causes. */
 static enum swap_need need_rescue_cb(void *ctx, uint64_t had, uint64_t bytes)
 {
     struct node_memory *m = ctx;
     const uint64_t fatal = m->account.fatal_bytes, peak = used_bytes(m) + bytes - had;
 
-    if (bytes > fatal || peak <= fatal - fatal / 16 || why_files_count(m) != NULL) {
+    if (fatal == 0 || bytes > RESCUED_BYTES_MAX || peak <= fatal - fatal / 16 || why_files_count(m) != NULL) {
         return SWAP_NEEDLESS;
     }
     return peak > traffic_ceiling(&m->account) ? SWAP_NEEDED : SWAP_WANTED;
