@@ -1,5 +1,6 @@
 /* The Lua state. It lives from one script to the next, and keeps what it has compiled. It is recreated after a script
  * was aborted, and when it keeps too much memory (loans.c). */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -147,6 +148,16 @@ static int open_main(lua_State *lua)
     return 0;
 }
 
+/* coroutine.resume allocates for a suspended coroutine, which can't catch an error. Lua would then exit, so the error
+ * goes to the caller instead. Everything else runs in protected mode. */
+static int panic_cb(lua_State *lua)
+{
+    struct store_scripts *s = interpreter_engine(lua);
+    assert(s->resumer != NULL);
+    end_script(s, s->ended != NULL ? s->ended : memory_error);
+    return lua_error(s->resumer);
+}
+
 /* Creates the Lua state unless it exists. Returns false if memory is exhausted. */
 static bool open_state(struct store_scripts *s)
 {
@@ -158,6 +169,7 @@ static bool open_state(struct store_scripts *s)
         return false;
     }
     s->lua = lua;
+    (void)lua_atpanic(lua, panic_cb);
     if (lua_cpcall(lua, open_main, NULL) != 0) {
         interpreter_close(s);
         return false;

@@ -209,6 +209,7 @@ static int safe_xpcall(lua_State *lua)
 static int safe_resume(lua_State *lua)
 {
     lua_State *coroutine = lua_tothread(lua, 1);
+    interpreter_engine(lua)->resumer = lua;
     if (coroutine != NULL) {
         interpreter_enter(interpreter_engine(lua), coroutine);
     }

@@ -88,6 +88,7 @@ struct store_scripts {
     size_t lua_bytes, work;     /* bytes in use; bytes allocated and freed since the host was last polled */
     size_t longest;             /* an upper bound on the bytes of any Lua string */
     struct lua_State *current;  /* the coroutine that runs */
+    struct lua_State *resumer;  /* the one that has called coroutine.resume last */
     bool has_garbage;           /* a command has run since the last full collection */
     bool is_in_command;         /* a command uses the state, and may be paused */
     bool skips_host;            /* the state is collected or closed outside of a command, so the host is not asked */

@@ -4,8 +4,8 @@ real, so the system ends a node that passes its own."""
 import contextlib
 import socket
 
-from cluster import HOST, Client, RespError, free_ports, wait_for
-from harness import expect, expect_equal, test
+from cluster import HOST, Client, Cluster, RespError, free_ports, wait_for
+from harness import cluster_test, expect, expect_equal, test
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, account
 from test_memory_queues import flood, many_files, takes_write
@@ -114,3 +114,15 @@ def the_clients_of_the_sentinel_port_do_not_add_up() -> None:
                 with contextlib.suppress(ConnectionError):
                     each.sendall(Client.encode("PING", "x" * 8000)[:7000])
             expect(takes_write(node), "the node takes no write")
+
+
+@cluster_test(1)
+def a_script_that_runs_out_of_memory_in_a_resume_gets_an_error(cluster: Cluster) -> None:
+    script = """collectgarbage('stop') local args, kept = {}, {} for i = 1, 7000 do args[i] = i end
+        for i = 1, 4000 do
+            kept[i] = coroutine.create(function() coroutine.yield() end) coroutine.resume(kept[i], unpack(args))
+        end"""
+    with cluster.leader().client(TIMEOUT_S) as client:
+        refused, small = client.pipeline([("EVAL", script, 0), ("EVAL", "return 1", 0)])
+        expect(isinstance(refused, RespError) and "memory" in str(refused), "the reply is %r", refused)
+        expect_equal(small, 1, "the reply to the next script")

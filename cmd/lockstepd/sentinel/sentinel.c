@@ -6,7 +6,9 @@
 #include "cmd/lockstepd/sentinel/internal.h"
 #include "cmd/lockstepd/session/session.h"
 
-#define MEMORY_PART 8u          /* all connections together may take this part of the node's memory */
+/* The connections may take so much each, and together a further part of the node's memory. */
+#define ORDINARY_BYTES 2560u
+#define MEMORY_PART 16u
 #define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
 #define TICK_MS 250u
 /* These limits are small because clients may connect without a password. */
@@ -93,11 +95,20 @@ static void changed_cb(void *ctx)
     }
 }
 
+static void limit_memory(const struct sentinel *s)
+{
+    struct server_stats stats;
+
+    server_stats(s->server, &stats);
+    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ORDINARY_BYTES);
+}
+
 static void tick_cb(struct timeout *timeout)
 {
     struct sentinel *s = LIST_OWNER(timeout, struct sentinel, tick);
 
     changed_cb(s);
+    limit_memory(s);
     if (s->view.state == PRIMARY_LOST && s->has_served) {
         s->has_served = false;
         send_clients_away(s->sessions);
@@ -119,6 +130,7 @@ static void *accepted_cb(void *ctx, struct conn *conn)
         *c = (struct sentinel_client){.sentinel = s, .conn = conn, .proto = 2, .deadline = {.fired = deadline_cb}};
         list_init(&c->subscriptions);
         list_push(&s->clients, &c->link);
+        limit_memory(s);
     }
     return c;
 }
@@ -139,26 +151,19 @@ static size_t memory_cb(const void *client)
            (c->argv != NULL ? args_bytes(c->argv, c->argc) : 0);
 }
 
-static uint64_t memory_max(const struct config *config)
-{
-    return config->memory_bytes / MEMORY_PART;
-}
-
-/* Closes the connections that take at least the average, so that one pass makes room for many more. */
+/* Closes the connections that take more than the average, so that one pass makes room for many more. */
 static void crowded_cb(void *ctx)
 {
     const struct sentinel *s = ctx;
     struct server_stats stats;
 
     server_stats(s->server, &stats);
-    const uint64_t average = stats.memory / max_u64(stats.current, 1), aim = memory_max(s->config) / 8 * 7;
-    node_log(s->node, 1, "the clients of sentinel-port use more than %llu MB: disconnecting large ones",
-             (unsigned long long)(memory_max(s->config) >> 20));
-    for (struct list *l = s->clients.next; l != &s->clients && stats.memory > aim; l = l->next) {
+    const uint64_t least = max_u64(stats.memory / max_u64(stats.current, 1), ORDINARY_BYTES);
+    node_log(s->node, 1, "the clients of sentinel-port use too much memory: disconnecting large ones");
+    for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
-        if (conn_counted(conn) >= average) {
+        if (conn_counted(conn) >= least) {
             conn_close(conn, "out of memory");
-            server_stats(s->server, &stats);
         }
     }
 }
@@ -204,7 +209,6 @@ static struct server *new_server(struct sentinel *s, const struct sessions *sess
                                               .output_bytes_pause = OUTPUT_BYTES_MAX / 8,
                                               .output_bytes_max = OUTPUT_BYTES_MAX,
                                               .tcp_keepalive_s = sessions->config->tcp_keepalive_s,
-                                              .memory_bytes_max = memory_max(sessions->config),
                                               .backlog = 511,
                                               .first_id = 1,
                                               .ctx = s,
