@@ -145,6 +145,9 @@ static int open_main(lua_State *lua)
     lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_KEYS);
     lua_pushliteral(lua, "ARGV");
     lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ARGV);
+    /* Lua makes this string after a coroutine's protected call has ended, where it must not allocate. */
+    lua_pushboolean(lua, true);
+    lua_setfield(lua, LUA_REGISTRYINDEX, "error in error handling");
     return 0;
 }
 
@@ -154,6 +157,7 @@ static int panic_cb(lua_State *lua)
 {
     struct store_scripts *s = interpreter_engine(lua);
     assert(s->resumer != NULL);
+    assert(s->resumer != lua);
     end_script(s, s->ended != NULL ? s->ended : memory_error);
     return lua_error(s->resumer);
 }
@@ -169,6 +173,7 @@ static bool open_state(struct store_scripts *s)
         return false;
     }
     s->lua = lua;
+    s->resumer = NULL;
     (void)lua_atpanic(lua, panic_cb);
     if (lua_cpcall(lua, open_main, NULL) != 0) {
         interpreter_close(s);

@@ -8,7 +8,10 @@
 
 /* The connections may take so much each, and together a further part of the node's memory. */
 #define ORDINARY_BYTES 2560u
+#define ORDINARY_TLS_BYTES (24u * 1024)
 #define MEMORY_PART 16u
+/* No connection is accepted while they take more than this part. */
+#define FULL_PART 4u
 #define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
 #define TICK_MS 250u
 /* These limits are small because clients may connect without a password. */
@@ -95,12 +98,17 @@ static void changed_cb(void *ctx)
     }
 }
 
+static uint64_t ordinary_bytes(const struct sentinel *s)
+{
+    return s->config->sentinel_tls ? ORDINARY_TLS_BYTES : ORDINARY_BYTES;
+}
+
 static void limit_memory(const struct sentinel *s)
 {
     struct server_stats stats;
 
     server_stats(s->server, &stats);
-    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ORDINARY_BYTES);
+    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ordinary_bytes(s));
 }
 
 static void tick_cb(struct timeout *timeout)
@@ -124,7 +132,11 @@ static void tick_cb(struct timeout *timeout)
 static void *accepted_cb(void *ctx, struct conn *conn)
 {
     struct sentinel *s = ctx;
-    struct sentinel_client *c = steps_aside(s) ? NULL : malloc(sizeof *c);
+    struct server_stats stats;
+
+    server_stats(s->server, &stats);
+    const bool is_full = stats.memory > s->config->memory_bytes / FULL_PART;
+    struct sentinel_client *c = steps_aside(s) || is_full ? NULL : malloc(sizeof *c);
 
     if (c != NULL) {
         *c = (struct sentinel_client){.sentinel = s, .conn = conn, .proto = 2, .deadline = {.fired = deadline_cb}};
@@ -151,14 +163,14 @@ static size_t memory_cb(const void *client)
            (c->argv != NULL ? args_bytes(c->argv, c->argc) : 0);
 }
 
-/* Closes the connections that take more than the average, so that one pass makes room for many more. */
+/* Closes the connections that take at least the average, so that one pass makes room for many more. */
 static void crowded_cb(void *ctx)
 {
     const struct sentinel *s = ctx;
     struct server_stats stats;
 
     server_stats(s->server, &stats);
-    const uint64_t least = max_u64(stats.memory / max_u64(stats.current, 1), ORDINARY_BYTES);
+    const uint64_t least = max_u64(stats.memory / max_u64(stats.current, 1), ordinary_bytes(s));
     node_log(s->node, 1, "the clients of sentinel-port use too much memory: disconnecting large ones");
     for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
