@@ -432,16 +432,15 @@ uint64_t node_memory_calm(const struct node_memory *m)
  * and a sixteenth of the budget, but only while as much stays free below the ceiling.
  *
  * Their count misses some bookkeeping, such as that of requests to other shards. That part is measured like any other
- * memory, and so lowers this amount. */
+ * memory, and so lowers this amount. That does not apply under a ulimit: closing small clients gives no address space
+ * back. */
 static uint64_t clients_least(const struct node_memory *m)
 {
     const uint64_t idle = client_stats(m).current * IDLE_CLIENT_BYTES, usual = idle + m->budget.bytes / 16;
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m));
-    /* Closing idle connections gives no address space back. */
-    const uint64_t kept = CLIENTS_BYTES_MIN + (m->budget.counts_mappings ? idle : 0);
-    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), kept);
+    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), CLIENTS_BYTES_MIN);
 
-    return m->account.fatal_bytes != 0 ? min_u64(usual, safe) : usual;
+    return m->account.fatal_bytes != 0 && !m->budget.counts_mappings ? min_u64(usual, safe) : usual;
 }
 
 /* The memory for clients: the planned amount, less if the account is short. */
