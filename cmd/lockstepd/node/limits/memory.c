@@ -636,6 +636,9 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     tick_account(m, work_bytes(m));
     limit_traffic(m);
     node_memory_enforce(m);
+    if (node_server(m->node) != NULL && client_bytes(m) > node_config(m->node)->maxmemory_clients_most) {
+        server_check_memory(node_server(m->node)); /* an entry may need the memory of clients that keep still */
+    }
     note_claims(m);
 }
 
