@@ -204,10 +204,10 @@ START_TEST(many_waits_are_checked_over_several_turns_and_then_cost_nothing)
     }
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     ck_assert_uint_eq(n_checks, WATCHERS_PER_ITERATION);
-    ck_assert(deferred_is_scheduled(&owner->watchers.again));
+    ck_assert(!list_empty(&owner->watchers.again.link));
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
     ck_assert_uint_eq(n_checks, WATCHERS_PER_ITERATION + 1);
-    ck_assert(!deferred_is_scheduled(&owner->watchers.again));
+    ck_assert(list_empty(&owner->watchers.again.link));
     for (unsigned i = 0; i <= WATCHERS_PER_ITERATION; i++) {
         list_remove(&many[i].link);
     }

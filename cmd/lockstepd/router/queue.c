@@ -13,7 +13,7 @@
 
 void router_wake(struct router_queue *q)
 {
-    if (!q->is_closed && !deferred_is_scheduled(&q->step)) {
+    if (!q->is_closed) {
         deferred_schedule(q->router->config.steps, &q->step);
     }
 }

@@ -91,7 +91,7 @@ struct tunnel_frame tunnels_peer_state(const struct tunnels *all, struct shard_p
 
 static void schedule(struct tunnels *all)
 {
-    if (!all->is_stopped && !deferred_is_scheduled(&all->step)) {
+    if (!all->is_stopped) {
         deferred_schedule(all->config.steps, &all->step);
     }
 }

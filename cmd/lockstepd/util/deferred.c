@@ -37,7 +37,9 @@ void deferred_init(struct deferred_call *step)
 
 void deferred_schedule(struct deferred_queue *steps, struct deferred_call *step)
 {
-    list_remove(&step->link);
+    if (!list_empty(&step->link)) {
+        return;
+    }
     list_push(&steps->waiting, &step->link);
     if (!uv_is_closing((uv_handle_t *)&steps->idle)) {
         (void)uv_idle_start(&steps->idle, idle_cb);

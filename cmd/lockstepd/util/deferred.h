@@ -35,12 +35,8 @@ static inline bool deferred_checkpoint(struct deferred_queue *steps)
 }
 
 void deferred_init(struct deferred_call *step);
-/* Run the call once, in the next loop iteration. */
+/* Run the call once, in the next loop iteration. A call that is scheduled already keeps its place. */
 void deferred_schedule(struct deferred_queue *steps, struct deferred_call *step);
-static inline bool deferred_is_scheduled(const struct deferred_call *step)
-{
-    return !list_empty(&step->link);
-}
 /* Does nothing if the call is not scheduled. */
 void deferred_cancel(struct deferred_call *step);
 

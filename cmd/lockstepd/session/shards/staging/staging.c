@@ -18,7 +18,7 @@
 
 static void schedule(struct staging *st)
 {
-    if (st->session->conn != NULL && !deferred_is_scheduled(&st->step)) {
+    if (st->session->conn != NULL) {
         deferred_schedule(&st->session->owner->steps, &st->step);
     }
 }
