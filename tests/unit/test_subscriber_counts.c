@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/refusable.h"
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "net/resp.h"
 #include "tests/unit/golden.h"
@@ -15,6 +16,16 @@
 static struct subscriber_counts *nodes[2];
 static struct resp_buffer inboxes[2]; /* frames, each behind its length */
 static bool is_lossy;
+
+static bool is_full;
+static unsigned n_refusals;
+
+bool heap_has_capacity(size_t queued, size_t bytes)
+{
+    (void)bytes;
+    n_refusals += is_full && queued > 0;
+    return !is_full || queued == 0;
+}
 
 static bool send_cb(void *ctx, uint64_t peer, struct iovec frame)
 {
@@ -139,6 +150,28 @@ START_TEST(lost_frames_are_made_up_for)
 }
 END_TEST
 
+START_TEST(counts_that_did_not_fit_are_asked_for_again_only_later)
+{
+    char name[16];
+    is_full = true;
+    for (unsigned i = 0; i < 10 * MANY; i++) {
+        (void)snprintf(name, sizeof name, "c%u", i);
+        ck_assert(subscriber_counts_add(nodes[0], 0, text(name)));
+    }
+    exchange();
+    for (unsigned i = 0; i < 20; i++) {
+        tick();
+    }
+    ck_assert_uint_eq(n_refusals, 1);
+    ck_assert_uint_eq(count(1, name), 0);
+    is_full = false;
+    for (unsigned i = 0; i < 20; i++) {
+        tick();
+    }
+    ck_assert_uint_eq(count(1, name), 1);
+}
+END_TEST
+
 START_TEST(a_silent_node_counts_no_longer_and_holds_up_nobody)
 {
     ck_assert(subscriber_counts_add(nodes[0], 0, text("a")));
@@ -223,6 +256,7 @@ int main(void)
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, both_nodes_have_the_sum);
     tcase_add_loop_test(tests, lost_frames_are_made_up_for, 0, 2);
+    tcase_add_test(tests, counts_that_did_not_fit_are_asked_for_again_only_later);
     tcase_add_test(tests, a_silent_node_counts_no_longer_and_holds_up_nobody);
     tcase_add_test(tests, a_report_has_its_format_and_a_damaged_one_is_refused);
     tcase_add_test(tests, a_node_knows_whether_it_has_all_topics_of_a_peer);

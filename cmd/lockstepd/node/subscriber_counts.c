@@ -12,7 +12,8 @@
 #define VERSION 1u
 #define FRAME_BYTES (64u * 1024) /* no further count is added to a frame above this size */
 #define BATCH_COUNTS 2000u       /* the most counts that are re-sent, and that are dropped, in one loop iteration */
-#define LATE_TICKS 2u            /* nobody waits for a peer that has left a question open for so long */
+#define FULL_TICKS 30u
+#define LATE_TICKS 2u /* nobody waits for a peer that has left a question open for so long */
 
 enum type { CHANGES = 1, FULL, REPEAT, QUESTION, ANSWER };
 
@@ -55,7 +56,7 @@ struct subscriber_counts {
     size_t n_too_long;        /* how many of `own` have names too long to report */
     struct resp_buffer frame; /* the next report to send; may be empty */
     uint64_t n_frames, n_questions, n_losses;
-    bool is_full;        /* a peer's count was refused since the last tick, so further ones are not tried */
+    unsigned full_ticks; /* after a peer's count was refused, no new one is stored or asked for during so many ticks */
     struct list dropped; /* reports that are being freed */
     struct peer *peers;
     unsigned n_peers, peers_capacity;
@@ -218,10 +219,10 @@ static bool set_count(struct subscriber_counts *c, struct peer *peer, const stru
         }
         return true;
     }
-    if (interest == NULL && !c->is_full) {
+    if (interest == NULL && c->full_ticks == 0) {
         const bool fits = refusable_admits(c->all.bytes, sizeof *interest + sizeof(struct topic) + name.iov_len);
         interest = fits ? interest_add(&c->all, &peer->report->counts, item->kind, name) : NULL;
-        c->is_full = interest == NULL;
+        c->full_ticks = interest == NULL ? FULL_TICKS : 0;
     }
     if (interest != NULL) {
         interest->value = item->count;
@@ -311,13 +312,13 @@ void subscriber_counts_linked(struct subscriber_counts *c, uint64_t id, bool con
 
 void subscriber_counts_tick(struct subscriber_counts *c)
 {
-    c->is_full = false;
+    c->full_ticks -= c->full_ticks > 0;
     for (unsigned i = 0; i < c->n_peers; i++) {
         struct peer *peer = &c->peers[i];
         peer->late_ticks += peer->answered < peer->asked && peer->late_ticks < LATE_TICKS;
         if (peer->next != 0 && ++peer->silent_ticks >= SUBSCRIBERS_SILENT_TICKS) {
             drop_report(c, peer);
-        } else if (peer->next != 0 && !peer->is_complete) {
+        } else if (peer->next != 0 && !peer->is_complete && c->full_ticks == 0) {
             (void)send_head(c, peer, REPEAT, 0);
         }
     }
