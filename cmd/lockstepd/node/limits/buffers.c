@@ -60,7 +60,7 @@ static enum swap_need need_rescue_cb(void *ctx, uint64_t had, uint64_t bytes)
     if (fatal == 0 || bytes > RESCUED_BYTES_MAX || peak <= fatal - fatal / 16 || why_files_count(m) != NULL) {
         return SWAP_NEEDLESS;
     }
-    return peak > traffic_ceiling(&m->account) ? SWAP_NEEDED : SWAP_WANTED;
+    return peak > fatal ? SWAP_NEEDED : SWAP_WANTED;
 }
 
 /* Returns the memory that the data may still take, which committed entries do without asking. */
