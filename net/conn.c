@@ -96,6 +96,7 @@ static void conn_closed_cb(uv_handle_t *handle)
     }
     list_remove(&conn->all);
     server->stats.sockets--;
+    server->stats.receive_bytes -= conn->receive_bytes;
     transport_fini(&conn->transport);
     conn_output_fini(conn);
     free(conn);
@@ -190,6 +191,7 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
     server->stats.accepted += is_regular;
     if (!listener_is_unix(&port->listener)) {
         socket_options(&conn->tcp, server->config.tcp_keepalive_s);
+        conn_kernel_begin(conn, fd);
         socket_peer_name(&conn->tcp, conn->peer_name);
         socket_local_name(&conn->tcp, conn->local_name);
     }
@@ -223,6 +225,7 @@ void conn_close(struct conn *conn, const char *why)
     }
     conn->state = CONN_CLOSING;
     conn->why = why;
+    conn->kernel_bytes = 0;
     if (conn->admission == CONN_REGULAR) {
         conn->server->n_regular--;
         conn->server->stats.current--;

@@ -42,12 +42,15 @@ struct server {
     struct list yielding; /* regular connections after conn_yield, the oldest first */
     struct list ready;    /* connections with requests for the next iteration */
     struct list lingering;
-    struct list departing;       /* closing connections that have their sessions and buffers, linked by `ready` */
-    size_t departing_bytes;      /* what those had when they began to close, since the list was last empty */
-    uint64_t released_iteration; /* the last one in which server_release_departing had work */
-    struct list intake;          /* connections with large input, the oldest first */
-    uint64_t promised;           /* bytes granted to those connections that have not arrived yet */
-    struct list handshaking;     /* connections in the TLS handshake */
+    struct list departing;        /* closing connections that have their sessions and buffers, linked by `ready` */
+    size_t departing_bytes;       /* what those had when they began to close, since the list was last empty */
+    uint64_t released_iteration;  /* the last one in which server_release_departing had work */
+    uint64_t socket_memory_bytes; /* from server_limit_sockets */
+    uint64_t reported_bytes;      /* the traffic that checkpoints have reported */
+    uint64_t probe_due_ns;        /* server_probe_sockets does nothing before this time */
+    struct list intake;           /* connections with large input, the oldest first */
+    uint64_t promised;            /* bytes granted to those connections that have not arrived yet */
+    struct list handshaking;      /* connections in the TLS handshake */
     unsigned n_handshake;
     uv_timer_t sweep;  /* checks lingering, handshaking and large-input connections, and fetches late reports */
     struct list dirty; /* connections with output to write at the end of this iteration */
@@ -97,7 +100,9 @@ struct conn {
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */
     bool resumed;         /* conn_resume was called from inside the request callback */
     const char *why;
-    size_t counted; /* its bytes in server.stats.memory, where shared bytes count only once */
+    size_t counted;         /* its bytes in server.stats.memory, where shared bytes count only once */
+    size_t kernel_bytes;    /* its socket's buffers at the last server_probe_sockets; no part of `counted` */
+    unsigned receive_bytes; /* its part of server_stats.receive_bytes */
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms;     /* when lingering began; when the client last sent data since */
     uint64_t iteration;               /* the loop iteration to which `iteration_requests` applies */
@@ -173,6 +178,16 @@ void conn_output_uncount(struct conn *conn);
 void conn_output_fini(struct conn *conn);
 /* Like conn_count, for the middle of an iteration. Does nothing if counting can wait until the iteration's end. */
 void conn_count_early(struct conn *conn, size_t input_bytes);
+
+/* Calls server_config.checkpoint, and releases the connections that it has closed. */
+void server_checkpoint(struct server *server, uint64_t transferred_bytes);
+
+/* --- The kernel's buffers (conn_kernel.c) ----------------------------------------------------------------------- */
+
+/* Call for a new TCP connection. */
+void conn_kernel_begin(struct conn *conn, int fd);
+/* Call after input or output if socket_memory_bytes is set, between the owner's callbacks. May close any connection. */
+void conn_kernel_report(struct server *server);
 
 /* --- The beginning (conn_handshake.c) and the end (conn_linger.c) ------------------------------------------------ */
 

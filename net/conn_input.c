@@ -285,6 +285,9 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
     const size_t input_bytes = resp_reader_buffered(conn->reader);
     conn_process(conn);
     conn_count_early(conn, input_bytes);
+    if (conn->server->socket_memory_bytes != 0) {
+        conn_kernel_report(conn->server);
+    }
     if (conn->server->departing_bytes != 0) {
         server_release_departing(conn->server);
     }

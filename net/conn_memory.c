@@ -29,7 +29,7 @@ size_t conn_memory(const struct conn *conn)
 
 size_t conn_counted(const struct conn *conn)
 {
-    return conn->counted + shared_memory(conn);
+    return conn->counted + shared_memory(conn) + conn->kernel_bytes;
 }
 
 void server_check_memory(struct server *server)
@@ -37,6 +37,14 @@ void server_check_memory(struct server *server)
     if (server->stats.memory > server->config.memory_bytes_max) {
         server->config.crowded(server->config.ctx);
     }
+}
+
+void server_checkpoint(struct server *server, uint64_t transferred_bytes)
+{
+    if (server->config.checkpoint != NULL) {
+        server->config.checkpoint(server->config.ctx, transferred_bytes);
+    }
+    server_release_departing(server);
 }
 
 void conn_count(struct conn *conn)

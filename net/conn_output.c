@@ -102,7 +102,7 @@ static bool output_limit_check(struct conn *conn)
         return false;
     }
     server->stats.output_limit_closed++;
-    conn_close(conn, "output buffer limit reached");
+    conn_abort(conn, "output buffer limit reached");
     return true;
 }
 

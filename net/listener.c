@@ -38,6 +38,9 @@ static int open_next(struct listener *l, const char **error)
     }
     s->poll.data = l;
     l->n_open++;
+    if (l->buffer_bytes != 0) {
+        socket_limit_buffers(s->fd, l->buffer_bytes);
+    }
     if (!l->is_unix) {
         l->port = socket_port(s->fd); /* reuse this port for the other addresses, and after a pause */
     }
@@ -137,6 +140,14 @@ void listener_suspend(struct listener *l, bool is_suspended)
     }
 }
 
+void listener_limit_buffers(struct listener *l, unsigned bytes)
+{
+    for (unsigned i = 0; i < l->n_open && bytes != l->buffer_bytes; i++) {
+        socket_limit_buffers(l->sockets[i].fd, bytes);
+    }
+    l->buffer_bytes = bytes;
+}
+
 static void listener_init(struct listener *l, uv_loop_t *loop, int backlog)
 {
     assert(l->connection != NULL);
@@ -144,7 +155,7 @@ static void listener_init(struct listener *l, uv_loop_t *loop, int backlog)
     assert(l->closed != NULL);
     l->loop = loop;
     l->backlog = backlog;
-    l->n_addresses = l->n_open = l->n_closing = l->port = 0;
+    l->n_addresses = l->n_open = l->n_closing = l->port = l->buffer_bytes = 0;
     l->is_unix = l->closing = false;
     uv_timer_init(loop, &l->timer); /* never fails in libuv */
     l->timer.data = l;

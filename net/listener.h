@@ -31,7 +31,7 @@ struct listener {
     unsigned n_open;    /* number of leading `sockets` that are open */
     unsigned n_closing; /* sockets that wait for their close callback */
     uv_timer_t timer;
-    unsigned port, mode;
+    unsigned port, mode, buffer_bytes;
     int backlog;
     bool is_unix, timer_open, closing;
 };
@@ -47,6 +47,8 @@ int listener_open_unix(struct listener *listener, uv_loop_t *loop, const char *p
 void listener_pause(struct listener *listener, const char *why);
 /* Stops or resumes accepting. Meanwhile, new connections wait in the kernel. listener_pause ends the suspension. */
 void listener_suspend(struct listener *listener, bool is_suspended);
+/* As socket_limit_buffers. Does nothing if the size is unchanged. */
+void listener_limit_buffers(struct listener *listener, unsigned bytes);
 bool listener_is_unix(const struct listener *listener);
 unsigned listener_port(const struct listener *listener);
 void listener_close(struct listener *listener);

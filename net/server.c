@@ -56,6 +56,9 @@ static bool server_flush(struct iteration *iteration)
         list_remove(&conn->dirty);
         conn_flush(conn);
         conn_count(conn);
+        if (server->socket_memory_bytes != 0) {
+            conn_kernel_report(server);
+        }
     }
     if (!list_empty(&server->intake)) {
         conn_intake_advance(server);
@@ -117,6 +120,7 @@ struct server *server_new(const struct server_config *config)
 static void connection_cb(struct listener *listener, int fd)
 {
     conn_accept(listener->data, LIST_OWNER(listener, struct server_port, listener), fd);
+    server_checkpoint(listener->data, 0);
 }
 
 static void paused_cb(struct listener *listener, const char *why)

@@ -73,6 +73,9 @@ struct server_config {
     size_t (*memory)(const void *session);
     /* Optional. Called when the connections exceed memory_bytes_max, to close some (conn_counted finds large ones). */
     void (*crowded)(void *ctx);
+    /* Optional. Called between the other callbacks when memory may have grown without them: after a connection was
+     * accepted, and with server_limit_sockets after so many bytes were read and written. May close any connection. */
+    void (*checkpoint)(void *ctx, uint64_t transferred_bytes);
     /* Optional. Called with `flushed_ctx` after output was given to sockets, so conn_backlog may have fallen. */
     void (*flushed)(void *flushed_ctx);
     /* Optional. True if large requests may take `bytes` more; otherwise they are read one at a time. Its context is
@@ -134,7 +137,13 @@ unsigned server_port(const struct server *server);
 void server_suspend_ports(struct server *server, bool is_suspended);
 void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
-/* Calls `crowded` if the connections exceed that limit. Otherwise it is called only when one of them grows. */
+/* Call it if the kernel's buffers of sockets count towards the process's memory limit. New connections then get buffers
+ * that take about `bytes` together. 0 ends that. */
+void server_limit_sockets(struct server *server, uint64_t bytes);
+/* With server_limit_sockets, this makes conn_counted include what the kernel holds now. Call it before choosing which
+ * connections to close. */
+void server_probe_sockets(struct server *server);
+/* Calls `crowded` if the connections exceed memory_bytes_max. Otherwise it is called only when one of them grows. */
 void server_check_memory(struct server *server);
 /* Frees the output of connections that are closing, and has the next server_release_departing end them all. */
 void server_free_lost_output(struct server *server);
@@ -147,9 +156,10 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
-    uint64_t sockets; /* like `current`, with the connections that are reserved or still closing */
-    uint64_t memory;  /* the bytes that all connections use */
-    uint64_t waiting; /* connections that are not read for lack of memory */
+    uint64_t sockets;       /* like `current`, with the connections that are reserved or still closing */
+    uint64_t receive_bytes; /* with server_limit_sockets: the input that the kernel may buffer for them */
+    uint64_t memory;        /* the bytes that all connections use */
+    uint64_t waiting;       /* connections that are not read for lack of memory */
     uint64_t threaded_reads, threaded_writes; /* the reads and writes that I/O threads have made */
     uint64_t threads_active;                  /* I/O threads that currently get connections */
 };
@@ -179,6 +189,9 @@ void conn_resume(struct conn *conn);
  * nothing. `closed` is called later. `why` is borrowed until then, so it should be a literal. */
 void conn_close_after_write(struct conn *conn);
 void conn_close(struct conn *conn, const char *why);
+/* Like conn_close, for a connection that holds too much. With server_limit_sockets, it also discards the output that
+ * the kernel has not sent, which would stay charged to the process. */
+void conn_abort(struct conn *conn, const char *why);
 /* True if the connection is being closed, so that further output would be lost. */
 bool conn_is_closing(const struct conn *conn);
 /* Call after `eof` if the client may have gone, and the owner has only replies left for it. The connection is then
@@ -203,10 +216,9 @@ size_t conn_output_bytes(const struct conn *conn);
 /* Like conn_output_bytes, but 0 if so many requests are queued that the client won't read until it has sent all. */
 size_t conn_backlog(const struct conn *conn);
 size_t conn_memory(const struct conn *conn); /* includes what the owner keeps for the connection */
-size_t conn_counted(
-    /* Returns the connection's part of server_stats.memory, with all bytes that it shares, or 0 if it is being
-     * closed. */
-    const struct conn *conn);
+/* Returns the connection's part of server_stats.memory, with all bytes that it shares and those of
+ * server_probe_sockets, or 0 if it is being closed. */
+size_t conn_counted(const struct conn *conn);
 uint64_t conn_created_ms(const struct conn *conn); /* on the scale of uv_now */
 
 /* A carrier replaces the socket of a virtual connection. The carrier's owner hands out the requests, and takes the

@@ -1,6 +1,7 @@
 #include "net/socket.h"
 
 #include <errno.h>
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -9,6 +10,12 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+/* The receive buffer with which Linux starts a connection. */
+#define FIRST_RECEIVE_BYTES (128u * 1024)
+#ifndef SO_BUF_LOCK
+#define SO_BUF_LOCK 72 /* not in the headers of older systems */
+#endif
 
 #define NOT_NUMERIC "not a numeric IPv4 or IPv6 address"
 
@@ -165,6 +172,42 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s)
     int probes = 3;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+}
+
+void socket_limit_buffers(int fd, unsigned bytes)
+{
+    const int receive = (int)(bytes != 0 ? bytes : FIRST_RECEIVE_BYTES) / 2; /* the kernel doubles it */
+    const int unlocked = 0;
+
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &receive, sizeof(receive));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+    if (bytes == 0) { /* before Linux 5.15, the size stays fixed */
+        (void)setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &unlocked, sizeof(unlocked));
+    }
+}
+
+unsigned socket_receive_bytes(int fd)
+{
+    unsigned bytes = 0;
+    socklen_t len = sizeof(bytes);
+
+    (void)getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, &len);
+    return bytes;
+}
+
+size_t socket_buffered(int fd)
+{
+    uint32_t memory[SK_MEMINFO_VARS] = {0};
+    socklen_t len = sizeof(memory);
+
+    (void)getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &len);
+    const uint32_t queued = memory[SK_MEMINFO_WMEM_QUEUED], sent = memory[SK_MEMINFO_WMEM_ALLOC];
+    return (size_t)memory[SK_MEMINFO_RMEM_ALLOC] + (queued > sent ? queued : sent); /* Unix sockets queue nothing */
+}
+
+void socket_reset(int fd)
+{
+    (void)connect(fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr));
 }
 
 void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms)

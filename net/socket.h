@@ -28,6 +28,15 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s);
  * that the connection works at once after a short partition. It ends after `unacked_ms` without an acknowledgement,
  * when reconnecting is faster than the next retransmission. Errors are ignored. */
 void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms);
+/* Bounds what the kernel buffers for each connection of a listening socket: `bytes` of input, and as many unsent ones.
+ * 0 leaves the sizes to the kernel. It applies to later connections only: a TCP window can't be taken back. */
+void socket_limit_buffers(int fd, unsigned bytes);
+/* Returns the size of a connection's buffer for input. */
+unsigned socket_receive_bytes(int fd);
+/* Returns the memory of a connection's buffers in the kernel. */
+size_t socket_buffered(int fd);
+/* Resets a TCP connection, which frees its buffers at once. The descriptor stays open. */
+void socket_reset(int fd);
 /* Both write "1.2.3.4:80" or "[::1]:80", as Redis does, or "?:0" if the address is unknown. */
 void socket_peer_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);
 void socket_local_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/number.h"
+#include "base/text.h"
 
 #define PATH_BYTES 4096u
 
@@ -110,6 +111,61 @@ static uint64_t limit_of_process(const char *root, const char *controller, uint6
 uint64_t cgroup_memory_bytes(const char *root)
 {
     return limit_of_process(root, "memory", memory_of);
+}
+
+/* memory.stat has a line for sockets, but it may lag by many MB on a machine with many cores. memory.current does not
+ * lag, so the result is what the other lines leave of it. */
+uint64_t cgroup_kernel_bytes(const char *directory)
+{
+    static const char *const others[] = {"anon ", "file ", "slab_reclaimable "};
+    char path[CGROUP_PATH_BYTES + 16], line[128];
+    uint64_t bytes = read_number(directory, "memory.current", 0);
+    unsigned n_found = 0;
+
+    (void)snprintf(path, sizeof path, "%s/memory.stat", directory);
+    FILE *file = bytes != 0 && bytes != UINT64_MAX ? fopen(path, "re") : NULL;
+    if (file == NULL) {
+        return UINT64_MAX;
+    }
+    while (n_found < 3 && fgets(line, sizeof line, file) != NULL) {
+        for (unsigned i = 0; i < 3; i++) {
+            if (text_starts_with(line, others[i])) {
+                bytes = saturating_sub(bytes, strtoull(line + strlen(others[i]), NULL, 10));
+                n_found++;
+            }
+        }
+    }
+    (void)fclose(file);
+    return n_found == 3 ? bytes : UINT64_MAX;
+}
+
+bool cgroup_find_usage(const char *root, char directory[CGROUP_PATH_BYTES])
+{
+    char path[CGROUP_PATH_BYTES], line[PATH_BYTES];
+    bool has_line = false;
+
+    (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return false;
+    }
+    while (!has_line && fgets(line, sizeof line, file) != NULL) {
+        has_line = text_starts_with(line, "0::");
+    }
+    (void)fclose(file);
+    char *const mount_end = path + snprintf(path, sizeof path, "%.256s/sys/fs/cgroup", root);
+    if (has_line) {
+        const size_t len = min_u64(strcspn(line + 3, "\n"), (size_t)(path + sizeof path - 1 - mount_end));
+        *(char *)mempcpy(mount_end, line + 3, len) = '\0';
+    }
+    for (char *end = path + strlen(path); has_line && end != NULL && end >= mount_end; end = strrchr(path, '/')) {
+        *end = '\0'; /* as in limit_of_group, the process may not see its own directory */
+        if (cgroup_kernel_bytes(path) != UINT64_MAX) {
+            memcpy(directory, path, sizeof path);
+            return true;
+        }
+    }
+    return false;
 }
 
 uint64_t cgroup_cores(const char *root)

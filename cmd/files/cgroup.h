@@ -2,10 +2,19 @@
 #ifndef LOCKSTEP_FILES_CGROUP_H
 #define LOCKSTEP_FILES_CGROUP_H
 
+#include <stdbool.h>
 #include <stdint.h>
+
+#define CGROUP_PATH_BYTES 512u
 
 /* Returns the memory limit, UINT64_MAX if there is none, or 0 if it can't be read now. `root` prefixes all paths. */
 uint64_t cgroup_memory_bytes(const char *root);
+/* Finds the directory in which version 2 reports the memory of the process's cgroup. Returns false, and leaves
+ * `directory` as it is, if there is none. */
+bool cgroup_find_usage(const char *root, char directory[CGROUP_PATH_BYTES]);
+/* Returns the kernel's memory that is charged to that cgroup and can't be reclaimed, above all the buffers of sockets.
+ * Returns UINT64_MAX if it can't be read now. */
+uint64_t cgroup_kernel_bytes(const char *directory);
 /* Returns the CPU quota in cores, rounded down, but at least 1. */
 uint64_t cgroup_cores(const char *root);
 

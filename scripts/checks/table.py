@@ -208,7 +208,7 @@ CHECKS = [
     kubernetes_run("operator", "operator_"),
     kubernetes_run("terraform", "terraform_", TOFU),
 
-    *(machine_run(name) for name in ("install", "tarball", "hosts", "service", "memory", "power")),
+    *(machine_run(name) for name in ("install", "tarball", "hosts", "service", "memory", "sockets", "power")),
     machine_run("upgrade", HISTORY),
     machine_run("compose", MICROMAMBA),
 

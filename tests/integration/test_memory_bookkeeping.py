@@ -40,6 +40,17 @@ def the_writes_across_shards_of_evicted_clients_do_not_add_up() -> None:
 
 
 @test
+def idle_connections_that_fill_a_node_leave_room_for_a_busy_one() -> None:
+    with many_files(), full_nodes([96]) as (node,), node.client(TIMEOUT_S) as busy, contextlib.ExitStack() as stack:
+        for _ in range(90):
+            for _ in range(100):
+                with contextlib.suppress(ConnectionError, EOFError):
+                    stack.enter_context(node.client(TIMEOUT_S)).once("PING")
+            expect_equal(busy.once("SET", "key", b"v" * 200000), "OK", "the reply to the busy client")
+        expect(int(node.info("stats")["evicted_clients"]) > 0, "the idle connections have not filled the node")
+
+
+@test
 def one_read_of_very_many_tracked_keys_leaves_a_node_alive() -> None:
     with full_nodes([128]) as (node,):
         flood(node, 1, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON")
@@ -126,3 +137,33 @@ def a_script_that_runs_out_of_memory_in_a_resume_gets_an_error(cluster: Cluster)
         refused, small = client.pipeline([("EVAL", script, 0), ("EVAL", "return 1", 0)])
         expect(isinstance(refused, RespError) and "memory" in str(refused), "the reply is %r", refused)
         expect_equal(small, 1, "the reply to the next script")
+
+
+# Overflows a coroutine's stack twice, the second time at the memory limit if ARGV[2] says so. ARGV[1] is a depth.
+OVERFLOW_TWICE = """
+    local kept, large, limit = {}, string.rep('x', 1000000), 256 * 1024 * 1024
+    for i = 1, 20000 do kept[i] = false end
+    local function free() return limit - collectgarbage('count') * 1024 end
+    local function fill()
+        local i = 0
+        while free() > 3000000 do i = i + 1 kept[i] = large .. i end
+        while free() > 30000 do i = i + 1 kept[i] = large:sub(1, 10000 + i) end
+        while free() >= 64 do i = i + 1 kept[i] = {} end
+        while free() >= 40 do i = i + 1 kept[i] = function() end end
+    end
+    local depth, fills = tonumber(ARGV[1]), ARGV[2] == 'fill'
+    local function endless() return 1 + endless() end
+    local function last(n) if n == 39000 and fills then fill() end return 1 + last(n + 1) end
+    local function down(n) if n > 0 then return 1 + down(n - 1) end pcall(endless) return 1 + last(depth) end
+    return select(2, coroutine.resume(coroutine.create(function()
+        coroutine.resume(coroutine.create(function() end))
+        collectgarbage('stop') unpack(kept, 1, 7000) pcall(endless) down(depth)
+    end)))"""
+
+
+@cluster_test(1)
+def an_error_in_error_handling_at_the_memory_limit_ends_no_node(cluster: Cluster) -> None:
+    with cluster.leader().client(TIMEOUT_S) as client:
+        depths = [n for n in range(19990, 20000) if b"error handling" in client.call("EVAL", OVERFLOW_TWICE, 0, n, "")]
+        expect_equal(client.pipeline([("EVAL", OVERFLOW_TWICE, 0, depths[0], "fill"), ("EVAL", "return 1", 0)])[1], 1,
+                     "the reply to the next script")

@@ -13,8 +13,9 @@ from guides import compose, install, tarball, upgrade  # noqa: E402
 from hosts import hosts  # noqa: E402
 from power import power  # noqa: E402
 from service import memory, service  # noqa: E402
+from sockets import sockets  # noqa: E402
 
-CHECKS = {check.__name__: check for check in (install, tarball, upgrade, hosts, service, memory, power, compose)}
+CHECKS = {check.__name__: check for check in (install, tarball, upgrade, hosts, service, memory, sockets, power, compose)}
 
 
 def passes(name: str, options: argparse.Namespace) -> bool:

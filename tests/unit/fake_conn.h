@@ -67,6 +67,14 @@ void conn_close(struct conn *conn, const char *why)
     (void)why;
     conn->closed = true;
 }
+void conn_abort(struct conn *conn, const char *why)
+{
+    conn_close(conn, why);
+}
+void server_probe_sockets(struct server *server)
+{
+    (void)server;
+}
 bool conn_is_closing(const struct conn *conn)
 {
     return conn->closed;

@@ -211,6 +211,10 @@ void server_set_memory_max(struct server *server, uint64_t bytes)
 {
     (void)server, (void)bytes;
 }
+void server_limit_sockets(struct server *server, uint64_t bytes)
+{
+    (void)server, (void)bytes;
+}
 void server_check_memory(struct server *server)
 {
     (void)server;

@@ -64,6 +64,24 @@ START_TEST(version_2_the_smallest_limit_on_the_way_up_counts)
 }
 END_TEST
 
+START_TEST(version_2_charges_the_kernels_memory_and_version_1_is_estimated)
+{
+    struct memory_budget budget = {.rlimit_bytes = UINT64_MAX};
+
+    write_file("/proc/self/cgroup", "4:memory:/\n0::/pod/not-visible\n");
+    write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "100000000\n");
+    ck_assert(machine_memory_refresh(&budget, root));
+    ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 40960);
+    write_file("/sys/fs/cgroup/pod/memory.current", "90000000\n");
+    write_file("/sys/fs/cgroup/pod/memory.stat",
+               "anon 50000000\nfile 7000000\nsock 1\nfile_mapped 9\nslab_reclaimable 3000000\n");
+    (void)machine_memory_refresh(&budget, root);
+    ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 30000000);
+    write_file("/sys/fs/cgroup/pod/memory.stat", "anon 50000000\n");
+    ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 40960);
+}
+END_TEST
+
 START_TEST(version_1_in_a_container_that_sees_the_path_from_outside)
 {
     write_file("/proc/self/cgroup", "11:cpu,cpuacct:/docker/abc\n4:memory:/docker/abc\n0::/docker/abc\n");
@@ -212,6 +230,7 @@ int main(void)
     tcase_add_test(tc, a_process_without_free_descriptors_keeps_its_budget);
     tcase_add_test(tc, without_cgroups_there_is_no_limit);
     tcase_add_test(tc, version_2_the_smallest_limit_on_the_way_up_counts);
+    tcase_add_test(tc, version_2_charges_the_kernels_memory_and_version_1_is_estimated);
     tcase_add_test(tc, version_1_in_a_container_that_sees_the_path_from_outside);
     tcase_add_test(tc, a_cpu_quota_counts_in_whole_cores);
     tcase_add_test(tc, io_threads_leave_one_core);

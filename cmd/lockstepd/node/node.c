@@ -467,6 +467,7 @@ static enum start_error open_server(struct node *node)
                                      .memory_bytes_max = config_maxmemory_clients(c),
                                      .memory = node->sessions.memory,
                                      .crowded = node->sessions.crowded,
+                                     .checkpoint = node->sessions.checkpoint,
                                      .is_over_budget = node->sessions.is_over_budget,
                                      .flushed = flushed_cb,
                                      .reserve = reserve_cb,

@@ -37,6 +37,7 @@ struct node_sessions {
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why); /* as in server_config */
     size_t (*memory)(const void *session);                                 /* as in server_config */
     void (*crowded)(void *ctx);                                            /* as in server_config */
+    void (*checkpoint)(void *ctx, uint64_t transferred_bytes);             /* as in server_config */
     bool (*is_over_budget)(const void *session);                           /* as in server_config */
     const struct store_script_node *script_node;                           /* as in executor_config */
     struct observer *observer;                                             /* borrowed until node_free */

@@ -73,6 +73,19 @@ void sentinel_run_reset(struct sentinel_client *client, struct call *call);
 void sentinel_run_info(struct sentinel_client *client, struct call *call);
 void sentinel_run_role(struct sentinel_client *client, struct call *call);
 
+/* --- memory.c --- */
+
+/* Gives the server its limits. Call it at each tick, and for each new connection. */
+void sentinel_limit_memory(const struct sentinel *sentinel);
+/* True if a new connection must be refused: the node has no memory left, and these connections take much of it. */
+bool sentinel_is_full(const struct sentinel *sentinel);
+/* Closes the connections that hold more than a few replies, if the node has no memory left. Call it at each tick. */
+void sentinel_give_way(const struct sentinel *sentinel);
+/* These implement callbacks of server_config. */
+size_t sentinel_client_bytes(const void *client);
+void sentinel_crowded(void *sentinel);
+void sentinel_checkpoint(void *sentinel, uint64_t transferred_bytes);
+
 /* --- events.c --- */
 
 /* Takes a new view, and notifies subscribers of its differences from the last one. */

@@ -1,18 +1,9 @@
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/number.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/sentinel/internal.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* The connections may take so much each, and together a further part of the node's memory. */
-#define ORDINARY_BYTES 2560u
-#define ORDINARY_TLS_BYTES (24u * 1024)
-#define MEMORY_PART 16u
-/* No connection is accepted while they take more than this part. */
-#define FULL_PART 4u
-#define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
 #define TICK_MS 250u
 /* These limits are small because clients may connect without a password. */
 #define ARGUMENTS_MAX 64u
@@ -98,25 +89,13 @@ static void changed_cb(void *ctx)
     }
 }
 
-static uint64_t ordinary_bytes(const struct sentinel *s)
-{
-    return s->config->sentinel_tls ? ORDINARY_TLS_BYTES : ORDINARY_BYTES;
-}
-
-static void limit_memory(const struct sentinel *s)
-{
-    struct server_stats stats;
-
-    server_stats(s->server, &stats);
-    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ordinary_bytes(s));
-}
-
 static void tick_cb(struct timeout *timeout)
 {
     struct sentinel *s = LIST_OWNER(timeout, struct sentinel, tick);
 
     changed_cb(s);
-    limit_memory(s);
+    sentinel_limit_memory(s);
+    sentinel_give_way(s);
     if (s->view.state == PRIMARY_LOST && s->has_served) {
         s->has_served = false;
         send_clients_away(s->sessions);
@@ -132,17 +111,17 @@ static void tick_cb(struct timeout *timeout)
 static void *accepted_cb(void *ctx, struct conn *conn)
 {
     struct sentinel *s = ctx;
-    struct server_stats stats;
-
-    server_stats(s->server, &stats);
-    const bool is_full = stats.memory > s->config->memory_bytes / FULL_PART;
-    struct sentinel_client *c = steps_aside(s) || is_full ? NULL : malloc(sizeof *c);
+    struct sentinel_client *c = steps_aside(s) ? NULL : malloc(sizeof *c);
 
     if (c != NULL) {
         *c = (struct sentinel_client){.sentinel = s, .conn = conn, .proto = 2, .deadline = {.fired = deadline_cb}};
         list_init(&c->subscriptions);
         list_push(&s->clients, &c->link);
-        limit_memory(s);
+        sentinel_limit_memory(s);
+    }
+    if (c != NULL && sentinel_is_full(s)) {
+        resp_write_error(conn_output(conn), SERVER_ERROR_FULL, sizeof SERVER_ERROR_FULL - 1);
+        conn_close_after_write(conn);
     }
     return c;
 }
@@ -153,31 +132,6 @@ static bool request_cb(void *client, struct conn *conn, const struct iovec *argv
 
     conn_count(conn); /* all connections may get replies within one loop iteration */
     return goes_on;
-}
-
-static size_t memory_cb(const void *client)
-{
-    const struct sentinel_client *c = client;
-
-    return sizeof *c + (size_t)c->n_subscriptions * SUBSCRIPTION_BYTES + (c->name != NULL ? strlen(c->name) : 0) +
-           (c->argv != NULL ? args_bytes(c->argv, c->argc) : 0);
-}
-
-/* Closes the connections that take at least the average, so that one pass makes room for many more. */
-static void crowded_cb(void *ctx)
-{
-    const struct sentinel *s = ctx;
-    struct server_stats stats;
-
-    server_stats(s->server, &stats);
-    const uint64_t least = max_u64(stats.memory / max_u64(stats.current, 1), ordinary_bytes(s));
-    node_log(s->node, 1, "the clients of sentinel-port use too much memory: disconnecting large ones");
-    for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
-        struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
-        if (conn_counted(conn) >= least) {
-            conn_close(conn, "out of memory");
-        }
-    }
 }
 
 static bool eof_cb(void *client, struct conn *conn)
@@ -228,8 +182,9 @@ static struct server *new_server(struct sentinel *s, const struct sessions *sess
                                               .request = request_cb,
                                               .eof = eof_cb,
                                               .closed = closed_cb,
-                                              .memory = memory_cb,
-                                              .crowded = crowded_cb,
+                                              .memory = sentinel_client_bytes,
+                                              .crowded = sentinel_crowded,
+                                              .checkpoint = sentinel_checkpoint,
                                               .tls_failed = tls_failed_cb});
 }
 

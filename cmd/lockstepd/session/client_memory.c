@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/session/client_memory.h"
 
+#include "base/number.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/messages/own_changes.h"
@@ -16,15 +17,23 @@ size_t client_memory_bytes(const void *session)
            s->subscription_bytes + tracking_bytes(s) + s->replies.waiting_bytes + submit_bytes(s);
 }
 
-/* Returns the memory of the largest client whose CLIENT NO-EVICT is `no_evict`, or 0 if there is none. */
-static size_t largest(const struct sessions *owner, bool no_evict)
+/* The sizes of the clients whose CLIENT NO-EVICT is the same. All are 0 if there is none. */
+struct sizes {
+    size_t least, most;
+    uint64_t n;
+};
+
+static struct sizes sizes_of(const struct sessions *owner, bool no_evict)
 {
-    size_t most = 0;
+    struct sizes all = {0};
 
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        most = s->settings.no_evict == no_evict && conn_counted(s->conn) > most ? conn_counted(s->conn) : most;
+        const size_t bytes = s->settings.no_evict == no_evict ? conn_counted(s->conn) : 0;
+        if (bytes > 0) {
+            all = (struct sizes){all.n > 0 ? min_u64(all.least, bytes) : bytes, max_u64(all.most, bytes), all.n + 1};
+        }
     }
-    return most;
+    return all;
 }
 
 static bool exceeds(const struct sessions *owner, uint64_t limit)
@@ -35,32 +44,41 @@ static bool exceeds(const struct sessions *owner, uint64_t limit)
     return stats.memory > limit;
 }
 
-static void evict(struct session *s)
+static void evict(struct session *s, uint64_t limit, bool is_given)
 {
+    node_log(s->owner->node, 1,
+             "all clients together use more memory than %s (%llu MB): disconnecting %s, which uses %llu MB",
+             is_given ? "maxmemory-clients" : "this node has left for them", (unsigned long long)(limit >> 20),
+             conn_peer_name(s->conn), (unsigned long long)(conn_counted(s->conn) >> 20));
     s->owner->clients_evicted++;
     if (s->remote != NULL) {
         remote_evict(s->remote);
     } else {
-        conn_close(s->conn, "maxmemory-clients reached");
+        conn_abort(s->conn, "maxmemory-clients reached");
     }
 }
 
-/* Clients of similar size are evicted in one pass: memory that thousands share is freed only when all have gone. */
+/* Clients of similar size are evicted in one pass, the newest first: memory that thousands share is freed only when all
+ * have gone.
+ *
+ * If idle connections alone nearly fill what the node has for clients, each one that sends a request would be the
+ * largest, and none would be served. Then the idle ones make room instead. */
 static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
     const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
-    size_t most;
+    const bool is_chosen = is_given && owner->config->maxmemory_clients != 0;
+    struct sizes all;
 
-    while (exceeds(owner, limit) && (most = largest(owner, no_evict)) > 0) {
-        for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-            if (s->settings.no_evict == no_evict && conn_counted(s->conn) >= most - most / 32 &&
-                exceeds(owner, limit)) {
-                node_log(owner->node, 1,
-                         "all clients together use more memory than %s (%llu MB): disconnecting %s, which uses %llu MB",
-                         is_given ? "maxmemory-clients" : "this node has left for them",
-                         (unsigned long long)(limit >> 20), conn_peer_name(s->conn),
-                         (unsigned long long)(conn_counted(s->conn) >> 20));
-                evict(s);
+    while (exceeds(owner, limit) && (all = sizes_of(owner, no_evict)).n > 0) {
+        const bool takes_idle = !is_chosen && all.n * all.least > limit - limit / 8 && all.most <= limit / 4;
+        const size_t from = takes_idle ? all.least : all.most - all.most / 32;
+        const size_t to = takes_idle ? all.least + all.least / 4 : SIZE_MAX;
+        const uint64_t aim = takes_idle ? limit - limit / 8 : limit;
+
+        for (struct list *l = owner->all.prev; l != &owner->all && exceeds(owner, aim); l = l->prev) {
+            struct session *s = LIST_OWNER(l, struct session, link);
+            if (s->settings.no_evict == no_evict && conn_counted(s->conn) >= from && conn_counted(s->conn) <= to) {
+                evict(s, limit, is_given);
             }
         }
     }
@@ -70,6 +88,7 @@ void client_memory_evict(void *ctx)
 {
     struct sessions *owner = ctx;
 
+    server_probe_sockets(node_server(owner->node));
     evict_above(owner, config_maxmemory_clients(owner->config), false);
     if (owner->config->maxmemory_clients_exempt != 0) {
         evict_above(owner, owner->config->maxmemory_clients_exempt, true);

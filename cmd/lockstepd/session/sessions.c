@@ -210,6 +210,12 @@ static bool checkpoint_cb(struct deferred_queue *steps)
     return client_memory_checkpoint(LIST_OWNER(steps, struct sessions, steps));
 }
 
+static void transferred_cb(void *sessions, uint64_t bytes)
+{
+    account_allocated_bytes += bytes; /* the kernel may have, for its buffers */
+    (void)client_memory_checkpoint(sessions);
+}
+
 static void iteration_end_cb(void *ctx)
 {
     struct sessions *sessions = ctx;
@@ -232,6 +238,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .tls_failed = tls_failed_cb,
         .memory = client_memory_bytes,
         .crowded = client_memory_evict,
+        .checkpoint = transferred_cb,
         .is_over_budget = session_is_over_budget,
         .script_node = &sessions->script_node,
         .observer = &sessions->observer,

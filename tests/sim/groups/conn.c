@@ -417,6 +417,11 @@ void conn_close(struct conn *conn, const char *why)
     conn_close_after_write(conn);
 }
 
+void conn_abort(struct conn *conn, const char *why)
+{
+    conn_close(conn, why);
+}
+
 bool conn_is_closing(const struct conn *conn)
 {
     return conn->carrier != NULL ? conn->carrier->is_closed : conn->discards;

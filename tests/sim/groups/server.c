@@ -50,6 +50,16 @@ void server_free_lost_output(struct server *server)
 
 /* --- There are no sockets and no threads -------------------------------------------------------------------------- */
 
+void server_limit_sockets(struct server *server, uint64_t bytes)
+{
+    (void)server, (void)bytes;
+}
+
+void server_probe_sockets(struct server *server)
+{
+    (void)server;
+}
+
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,
                         const char **error)
 {

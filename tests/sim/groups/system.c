@@ -160,6 +160,12 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
     return data_bytes;
 }
 
+uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n_sockets)
+{
+    (void)budget, (void)n_sockets;
+    return 0;
+}
+
 uint64_t machine_memory_untouched(const struct memory_budget *budget)
 {
     (void)budget;

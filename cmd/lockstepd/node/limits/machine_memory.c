@@ -11,6 +11,9 @@
 #include "base/text.h"
 #include "cmd/files/cgroup.h"
 
+/* About what the kernel keeps for a connection, without its buffers. */
+#define SOCKET_BYTES ((uint64_t)4 * 1024)
+
 /* Memory usage, in pages. */
 struct usage {
     unsigned long long address_space, resident, of_files, data;
@@ -45,9 +48,14 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
     }
 }
 
+static uint64_t machine_bytes(void)
+{
+    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
 static void take_smallest(struct memory_budget *budget, uint64_t cgroup)
 {
-    const uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    const uint64_t machine = machine_bytes();
     const uint64_t resident = min_u64(machine, cgroup) / max_u64(budget->n_sharing, 1);
 
     budget->counts_mappings = budget->rlimit_bytes < resident;
@@ -61,6 +69,9 @@ bool machine_memory_refresh(struct memory_budget *budget, const char *root)
 
     if (cgroup != 0) {
         take_smallest(budget, cgroup);
+        if (budget->counts_mappings || cgroup >= machine_bytes() || !cgroup_find_usage(root, budget->cgroup)) {
+            budget->cgroup[0] = '\0';
+        }
     }
     return budget->bytes != before;
 }
@@ -92,6 +103,14 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
     }
     const uint64_t mapped = (budget->rlimit_is_data ? u.data : u.address_space) * page;
     return mapped - min_u64(mapped, budget->rlimit_used);
+}
+
+uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n_sockets)
+{
+    const uint64_t charged = budget->cgroup[0] != '\0' ? cgroup_kernel_bytes(budget->cgroup) : UINT64_MAX;
+    const uint64_t estimate = budget->counts_mappings ? 0 : n_sockets * SOCKET_BYTES;
+
+    return charged != UINT64_MAX ? max_u64(charged / max_u64(budget->n_sharing, 1), estimate) : estimate;
 }
 
 uint64_t machine_memory_untouched(const struct memory_budget *budget)

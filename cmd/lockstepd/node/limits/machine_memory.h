@@ -13,6 +13,8 @@ bool machine_memory_refresh(struct memory_budget *budget, const char *root);
 /* Returns the bytes of the process that count against the budget now. Without /proc or a free file descriptor, it
  * returns `data_bytes` plus the C library's heap. */
 uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes);
+/* Returns the kernel's memory that counts against the budget besides that, while so many clients are connected. */
+uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n_sockets);
 /* Bytes that count against the budget although they are not resident, such as most of each thread's stack. */
 uint64_t machine_memory_untouched(const struct memory_budget *budget);
 /* Gives the free memory of the C library's heap back to the system. */

@@ -18,8 +18,10 @@
 #define REFRESH_MS 1000u
 /* About what an idle connection and its session take. */
 #define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
-/* About what the kernel charges to a cgroup for a connection, without its buffers. */
-#define SOCKET_BYTES ((uint64_t)4 * 1024)
+/* What the kernel keeps for a socket in any case. */
+#define SOCKET_BYTES_MIN ((uint64_t)2 * 1024)
+/* Where the limit counts the buffers of sockets, they are sized for this part of it. */
+#define SOCKETS_PART 4u
 /* A node that has nothing left still serves an operator. */
 #define CLIENTS_BYTES_MIN ((uint64_t)512 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
@@ -74,10 +76,10 @@ static struct server_stats client_stats(const struct node_memory *m)
 
 static uint64_t measure_cb(void *ctx)
 {
-    const struct node_memory *m = ctx;
-    const uint64_t sockets = m->budget.counts_mappings ? 0 : client_stats(m).sockets * SOCKET_BYTES;
+    struct node_memory *m = ctx;
 
-    return machine_memory_used(&m->budget, m->held_bytes) + sockets;
+    m->kernel_bytes = machine_memory_of_kernel(&m->budget, client_stats(m).sockets);
+    return machine_memory_used(&m->budget, m->held_bytes) + m->kernel_bytes;
 }
 
 static void trim_cb(void *ctx)
@@ -126,7 +128,7 @@ static void tick_account(struct node_memory *m, uint64_t work)
 {
     account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
     if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
-        m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes);
+        m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes + m->kernel_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
         for (unsigned i = 0; i < m->budget.n_groups; i++) {
             m->stack_bytes = saturating_sub(m->stack_bytes, m->groups[i].hole_bytes);
@@ -452,6 +454,16 @@ static uint64_t clients_left(const struct node_memory *m)
     return min_u64(max_u64(left, clients_least(m)), planned);
 }
 
+/* Returns what clients may keep if the input buffers of all their sockets fill at once. The node can't stop that. */
+static uint64_t clients_left_beside_input(const struct node_memory *m)
+{
+    const struct server_stats stats = client_stats(m);
+    const uint64_t unfilled = saturating_sub(stats.receive_bytes + stats.sockets * SOCKET_BYTES_MIN, m->kernel_bytes);
+    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m) + unfilled);
+
+    return stats.receive_bytes != 0 && m->account.fatal_bytes != 0 ? max_u64(left, CLIENTS_BYTES_MIN) : UINT64_MAX;
+}
+
 static void limit_clients(void *ctx)
 {
     struct node_memory *m = ctx;
@@ -466,13 +478,19 @@ static void limit_clients(void *ctx)
     c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     const uint64_t last = saturating_sub(m->budget.bytes - m->budget.bytes / 16, others);
     c->maxmemory_clients_exempt = is_overruled(m) ? 0 : max_u64(last, c->maxmemory_clients_most);
+    const uint64_t beside_input = clients_left_beside_input(m);
+    c->maxmemory_clients_safe = min_u64(c->maxmemory_clients_safe, beside_input);
+    c->maxmemory_clients_most = min_u64(c->maxmemory_clients_most, beside_input);
+    c->maxmemory_clients_exempt = min_u64(c->maxmemory_clients_exempt, beside_input);
     const uint64_t beside = node_buffers_left_for_clients(m);
     if (beside != 0) {
         c->maxmemory_clients_safe = c->maxmemory_clients_most = min_u64(beside, c->maxmemory_clients_safe);
         c->maxmemory_clients_exempt = beside;
     }
+    c->socket_memory_bytes = m->budget.cgroup[0] != '\0' ? m->budget.bytes / SOCKETS_PART : 0;
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
+        server_limit_sockets(node_server(m->node), c->socket_memory_bytes);
     }
 }
 

@@ -47,6 +47,7 @@ struct node_memory {
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
     uint64_t idle_bytes;             /* memory besides the data, when the node last had no large work */
+    uint64_t kernel_bytes;           /* machine_memory_of_kernel at the last measurement */
     uint64_t stack_bytes;            /* the part of idle_bytes that is mapped, but not used */
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */

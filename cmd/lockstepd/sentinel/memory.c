@@ -1,0 +1,88 @@
+/* Bounds the memory of the port's connections. They need no password, so they get little: what an idle subscriber
+ * takes, and together a small part of the node's memory. */
+#include <string.h>
+
+#include "base/number.h"
+#include "cmd/lockstepd/sentinel/internal.h"
+#include "cmd/lockstepd/session/client_memory.h"
+
+#define ORDINARY_BYTES 2560u
+#define ORDINARY_TLS_BYTES (24u * 1024)
+#define MEMORY_PART 16u
+#define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
+/* While the node's memory is short, a connection may hold this much more than an ordinary one. */
+#define REPLY_BYTES 8192u
+
+static struct server_stats stats_of(const struct sentinel *s)
+{
+    struct server_stats stats;
+
+    server_stats(s->server, &stats);
+    return stats;
+}
+
+static uint64_t ordinary_bytes(const struct sentinel *s)
+{
+    return s->config->sentinel_tls ? ORDINARY_TLS_BYTES : ORDINARY_BYTES;
+}
+
+size_t sentinel_client_bytes(const void *client)
+{
+    const struct sentinel_client *c = client;
+
+    return sizeof *c + (size_t)c->n_subscriptions * SUBSCRIPTION_BYTES + (c->name != NULL ? strlen(c->name) : 0) +
+           (c->argv != NULL ? args_bytes(c->argv, c->argc) : 0);
+}
+
+void sentinel_limit_memory(const struct sentinel *s)
+{
+    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats_of(s).current * ordinary_bytes(s));
+    server_limit_sockets(s->server, s->config->socket_memory_bytes / 4);
+}
+
+bool sentinel_is_full(const struct sentinel *s)
+{
+    return account_free(s->config->account) == 0 && stats_of(s).memory > s->config->memory_bytes / MEMORY_PART;
+}
+
+static void close_from(const struct sentinel *s, uint64_t bytes)
+{
+    unsigned n = 0;
+
+    server_probe_sockets(s->server);
+    for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
+        struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
+        if (conn_counted(conn) >= bytes) {
+            conn_abort(conn, "out of memory");
+            n++;
+        }
+    }
+    if (n > 0) {
+        node_log(s->node, 1, "the clients of sentinel-port use too much memory: disconnecting %u of them", n);
+    }
+}
+
+/* All that take at least the average are closed, so that one pass makes room for many more. */
+void sentinel_crowded(void *sentinel)
+{
+    const struct server_stats stats = stats_of(sentinel);
+
+    close_from(sentinel, max_u64(stats.memory / max_u64(stats.current, 1), ordinary_bytes(sentinel)));
+}
+
+void sentinel_give_way(const struct sentinel *s)
+{
+    if (account_free(s->config->account) == 0) {
+        close_from(s, ordinary_bytes(s) + REPLY_BYTES);
+    }
+}
+
+void sentinel_checkpoint(void *sentinel, uint64_t transferred_bytes)
+{
+    const struct sentinel *s = sentinel;
+
+    account_allocated_bytes += transferred_bytes;
+    if (!client_memory_checkpoint(s->sessions)) {
+        sentinel_give_way(s);
+    }
+}

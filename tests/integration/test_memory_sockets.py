@@ -1,0 +1,108 @@
+"""Under version 2 of cgroups, the kernel's buffers of sockets count towards a node's limit. These tests write that
+cgroup's files themselves. `./dev machine sockets` has a real one."""
+
+import contextlib
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+from cluster import HOST, Client, Cluster, Node, RespError, free_ports, wait_for
+from harness import expect, expect_equal, test
+from test_memory import MIB
+from test_memory_account import CGROUP, account, limited, need_real_sizes
+from test_memory_queues import many_files
+from test_tls import TlsClient, TlsCluster
+
+LIMIT = 128 * MIB
+STAT = 'printf "anon 0\\nfile 0\\nslab_reclaimable 0\\n" >/sys/fs/cgroup/memory.stat; echo 1 >/sys/fs/cgroup/memory.current'
+IN_VERSION_2 = CGROUP.format(f"{LIMIT} >/sys/fs/cgroup/memory.max; {STAT}; echo {LIMIT}")
+
+
+@contextlib.contextmanager
+def small_node(*flags: str) -> Iterator[Node]:
+    need_real_sizes()
+    with many_files(), limited(Cluster(1, flags=flags), IN_VERSION_2) as cluster:
+        yield cluster.nodes[0]
+
+
+def charge(node: Node, kernel_bytes: int) -> None:
+    Path(f"/proc/{node.process.pid}/root/sys/fs/cgroup/memory.current").write_text(f"{kernel_bytes}\n")
+
+
+def charge_until_short(node: Node, beyond_bytes: int) -> None:
+    charge(node, account(node, "limit") - account(node, "used") + beyond_bytes)
+
+
+def window(link: socket.socket) -> int:
+    """Returns how many bytes the node's kernel has offered to take (tcpi_snd_wnd)."""
+    return int.from_bytes(link.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 232)[228:], "little")
+
+
+def is_connected(link: socket.socket) -> bool:
+    return link.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == b"\1"
+
+
+def stall(stack: contextlib.ExitStack, port: int, requests: bytes) -> socket.socket:
+    """Returns a connection that reads none of its replies."""
+    link = stack.enter_context(socket.socket())
+    link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+    link.connect((HOST, port))
+    link.sendall(requests)
+    return link
+
+
+@test
+def later_connections_get_smaller_buffers_from_the_kernel() -> None:
+    with small_node() as node, contextlib.ExitStack() as stack:
+        windows = []
+        for _ in range(3):
+            clients = [stack.enter_context(node.client()) for _ in range(400)]
+            clients[-1].call("PING")
+            windows.append(window(clients[-1].socket))
+            expect_equal(clients[-1].call("SET", "key", b"v" * MIB), "OK", "the reply to a large write")
+        expect(0 < windows[2] < windows[0] < 32768, "the windows are %r", windows)
+
+
+@test
+def clients_whose_replies_fill_the_kernel_go_before_idle_ones() -> None:
+    with small_node() as node, contextlib.ExitStack() as stack:
+        node.call("SET", "value", b"v" * 12000)
+        stalled = [stall(stack, node.port, Client.encode("GET", "value")) for _ in range(10)]
+        idle = [stack.enter_context(node.client()) for _ in range(400)]
+        wait_for(lambda: all(link.recv(1, socket.MSG_PEEK) for link in stalled), what="the replies")
+        charge_until_short(node, LIMIT // 8)
+        wait_for(lambda: not any(map(is_connected, stalled)), what="the stalled clients to be reset")
+        charge(node, 1)
+        wait_for(lambda: account(node, "used") < LIMIT // 2, what="the next measurement")
+        expect_equal(idle[0].call("PING"), "PONG", "the reply to the oldest idle client")
+
+
+@test
+def the_sentinel_port_gives_way_when_the_kernel_fills_the_memory() -> None:
+    (port,) = free_ports(1)
+    with small_node("--sentinel-port", str(port)) as node, contextlib.ExitStack() as stack:
+        idle = stack.enter_context(Client(port))
+        stalled = stall(stack, port, Client.encode("SENTINEL", "MASTERS") * 100)
+        charge_until_short(node, MIB)
+        wait_for(lambda: not is_connected(stalled), what="the stalled client to be reset")
+        expect_equal(idle.call("PING"), "PONG", "the reply to an idle client")
+
+
+@test
+def the_sentinel_port_refuses_clients_only_while_memory_is_short() -> None:
+    """An idle connection takes ten times as much with TLS."""
+    need_real_sizes()
+    (port,) = free_ports(1)
+    cluster = TlsCluster(1, flags=["--sentinel-port", str(port), "--sentinel-tls", "yes"])
+    with many_files(), limited(cluster, IN_VERSION_2), contextlib.ExitStack() as stack:
+        node, context = cluster.nodes[0], cluster.authority.context()
+
+        def greet() -> object:
+            return stack.enter_context(TlsClient(port, context)).pipeline([("PING",)])[0]
+
+        subscriber = stack.enter_context(TlsClient(port, context))
+        subscriber.call("SUBSCRIBE", "+switch-master")
+        expect_equal({greet() for _ in range(1700)}, {"PONG"}, "the replies while there is memory")
+        charge_until_short(node, MIB)
+        wait_for(lambda: isinstance(greet(), RespError), what="a refusal")
+        expect_equal(subscriber.call("PING"), [b"pong", b""], "the reply to the subscriber")
