@@ -23,7 +23,8 @@ static void size_ports(struct server *server)
 {
     const uint64_t share = server->socket_memory_bytes / SHARES / (server->stats.sockets + EARLY_SOCKETS);
     const bool is_fixed = server->socket_memory_bytes != 0 && share < BUFFER_BYTES_MAX;
-    const unsigned bytes = is_fixed ? (unsigned)max_u64(share, BUFFER_BYTES_MIN) / BUFFER_BYTES_MIN * BUFFER_BYTES_MIN : 0;
+    const unsigned bytes =
+        is_fixed ? (unsigned)max_u64(share, BUFFER_BYTES_MIN) / BUFFER_BYTES_MIN * BUFFER_BYTES_MIN : 0;
 
     for (struct server_port *port = server->ports; port != NULL; port = port->next) {
         listener_limit_buffers(&port->listener, bytes);

@@ -2,6 +2,7 @@
 cgroup's files themselves. `./dev machine sockets` has a real one."""
 
 import contextlib
+import re
 import socket
 from collections.abc import Iterator
 from pathlib import Path
@@ -67,14 +68,14 @@ def later_connections_get_smaller_buffers_from_the_kernel() -> None:
 def clients_whose_replies_fill_the_kernel_go_before_idle_ones() -> None:
     with small_node() as node, contextlib.ExitStack() as stack:
         node.call("SET", "value", b"v" * 12000)
-        stalled = [stall(stack, node.port, Client.encode("GET", "value")) for _ in range(10)]
-        idle = [stack.enter_context(node.client()) for _ in range(400)]
+        stalled = [stall(stack, node.port, Client.encode("GET", "value")) for _ in range(30)]
+        for _ in range(400):
+            stack.enter_context(node.client())
         wait_for(lambda: all(link.recv(1, socket.MSG_PEEK) for link in stalled), what="the replies")
         charge_until_short(node, LIMIT // 8)
-        wait_for(lambda: not any(map(is_connected, stalled)), what="the stalled clients to be reset")
-        charge(node, 1)
-        wait_for(lambda: account(node, "used") < LIMIT // 2, what="the next measurement")
-        expect_equal(idle[0].call("PING"), "PONG", "the reply to the oldest idle client")
+        wait_for(lambda: sum(map(is_connected, stalled)) < 15, what="most stalled clients to be reset")
+        first = wait_for(lambda: re.search(r"disconnecting [\d.]+:(\d+)", node.log_text()), what="the log")
+        expect(int(first[1]) in [link.getsockname()[1] for link in stalled], "an idle client was disconnected first")
 
 
 @test

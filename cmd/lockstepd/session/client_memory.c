@@ -20,7 +20,7 @@ size_t client_memory_bytes(const void *session)
 /* The sizes of the clients whose CLIENT NO-EVICT is the same. All are 0 if there is none. */
 struct sizes {
     size_t least, most;
-    uint64_t n;
+    uint64_t n, sum;
 };
 
 static struct sizes sizes_of(const struct sessions *owner, bool no_evict)
@@ -30,7 +30,9 @@ static struct sizes sizes_of(const struct sessions *owner, bool no_evict)
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
         const size_t bytes = s->settings.no_evict == no_evict ? conn_counted(s->conn) : 0;
         if (bytes > 0) {
-            all = (struct sizes){all.n > 0 ? min_u64(all.least, bytes) : bytes, max_u64(all.most, bytes), all.n + 1};
+            all.least = all.n++ > 0 ? min_u64(all.least, bytes) : bytes;
+            all.most = max_u64(all.most, bytes);
+            all.sum += bytes;
         }
     }
     return all;
@@ -62,7 +64,7 @@ static void evict(struct session *s, uint64_t limit, bool is_given)
  * have gone.
  *
  * If idle connections alone nearly fill what the node has for clients, each one that sends a request would be the
- * largest, and none would be served. Then the idle ones make room instead. */
+ * largest, and none would be served. Then the idle ones make room instead, for up to a quarter of the limit. */
 static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
     const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
@@ -70,7 +72,8 @@ static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
     struct sizes all;
 
     while (exceeds(owner, limit) && (all = sizes_of(owner, no_evict)).n > 0) {
-        const bool takes_idle = !is_chosen && all.n * all.least > limit - limit / 8 && all.most <= limit / 4;
+        const uint64_t idle = all.n * all.least;
+        const bool takes_idle = !is_chosen && idle > limit - limit / 8 && all.sum - idle <= limit / 4;
         const size_t from = takes_idle ? all.least : all.most - all.most / 32;
         const size_t to = takes_idle ? all.least + all.least / 4 : SIZE_MAX;
         const uint64_t aim = takes_idle ? limit - limit / 8 : limit;
