@@ -96,7 +96,6 @@ static void conn_closed_cb(uv_handle_t *handle)
     }
     list_remove(&conn->all);
     server->stats.sockets--;
-    server->stats.receive_bytes -= conn->receive_bytes;
     transport_fini(&conn->transport);
     conn_output_fini(conn);
     free(conn);
@@ -172,7 +171,8 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
         conn_close(LIST_OWNER(server->yielding.next, struct conn, yielding), "client closed connection");
     }
     const bool is_regular = server->n_regular < server->config.clients_max;
-    struct conn *conn = is_regular || conn_reserve_has_space(server) ? conn_new(server, port) : NULL;
+    const bool has_space = (is_regular || conn_reserve_has_space(server)) && !conn_kernel_refuses(server, port);
+    struct conn *conn = has_space ? conn_new(server, port) : NULL;
     if (conn == NULL) {
         conn_refuse(server, port, fd);
         return;
@@ -189,9 +189,9 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
         return;
     }
     server->stats.accepted += is_regular;
+    conn_kernel_begin(conn, fd);
     if (!listener_is_unix(&port->listener)) {
         socket_options(&conn->tcp, server->config.tcp_keepalive_s);
-        conn_kernel_begin(conn, fd);
         socket_peer_name(&conn->tcp, conn->peer_name);
         socket_local_name(&conn->tcp, conn->local_name);
     }
@@ -204,6 +204,7 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
     } else if (conn->state == CONN_OPEN) {
         conn_handshake_begin(conn);
     }
+    conn_count(conn);
 }
 
 /* --- Close ------------------------------------------------------------------------------------------------------ */
@@ -225,7 +226,7 @@ void conn_close(struct conn *conn, const char *why)
     }
     conn->state = CONN_CLOSING;
     conn->why = why;
-    conn->kernel_bytes = 0;
+    conn_kernel_end(conn);
     if (conn->admission == CONN_REGULAR) {
         conn->server->n_regular--;
         conn->server->stats.current--;

@@ -46,6 +46,7 @@ struct server {
     size_t departing_bytes;       /* what those had when they began to close, since the list was last empty */
     uint64_t released_iteration;  /* the last one in which server_release_departing had work */
     uint64_t socket_memory_bytes; /* from server_limit_sockets */
+    uint64_t socket_used_bytes;   /* the same */
     uint64_t reported_bytes;      /* the traffic that checkpoints have reported */
     uint64_t probe_due_ns;        /* server_probe_sockets does nothing before this time */
     struct list intake;           /* connections with large input, the oldest first */
@@ -103,6 +104,7 @@ struct conn {
     size_t counted;         /* its bytes in server.stats.memory, where shared bytes count only once */
     size_t kernel_bytes;    /* its socket's buffers at the last server_probe_sockets; no part of `counted` */
     unsigned receive_bytes; /* its part of server_stats.receive_bytes */
+    unsigned unsized_bytes; /* input since that was last asked for */
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms;     /* when lingering began; when the client last sent data since */
     uint64_t iteration;               /* the loop iteration to which `iteration_requests` applies */
@@ -184,8 +186,15 @@ void server_checkpoint(struct server *server, uint64_t transferred_bytes);
 
 /* --- The kernel's buffers (conn_kernel.c) ----------------------------------------------------------------------- */
 
-/* Call for a new TCP connection. */
+/* True if a new connection at this port must be refused. */
+bool conn_kernel_refuses(const struct server *server, const struct server_port *port);
+/* Call the first for a new connection, and the second when it begins to close. */
 void conn_kernel_begin(struct conn *conn, int fd);
+void conn_kernel_end(struct conn *conn);
+/* Call after `len` bytes were read, if socket_memory_bytes is set. */
+void conn_kernel_input(struct conn *conn, size_t len);
+/* True if closing now would leave output in a kernel that holds too much. conn_close then discards that output. */
+bool conn_kernel_would_keep(const struct conn *conn);
 /* Call after input or output if socket_memory_bytes is set, between the owner's callbacks. May close any connection. */
 void conn_kernel_report(struct server *server);
 

@@ -286,6 +286,7 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
     conn_process(conn);
     conn_count_early(conn, input_bytes);
     if (conn->server->socket_memory_bytes != 0) {
+        conn_kernel_input(conn, report->len);
         conn_kernel_report(conn->server);
     }
     if (conn->server->departing_bytes != 0) {
@@ -296,7 +297,7 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
 static void input_ended(struct conn *conn)
 {
     conn->eof = true;
-    if (conn->state == CONN_LINGERING) {
+    if (conn->state == CONN_LINGERING && !conn_kernel_would_keep(conn)) {
         conn_close(conn, conn->why);
     } else if (conn->state == CONN_OPEN && conn->session == NULL) {
         conn_close(conn, "client closed connection");

@@ -3,7 +3,8 @@
  * If a socket is closed while bytes lie unread, the system resets the connection, and the client may never see the last
  * reply: for instance why its request was refused. So a connection that closes after its last reply continues reading,
  * and discards what comes. When all output is written it tells the client that no more will follow, and closes when the
- * client has closed, or has sent nothing for IDLE_MS. */
+ * client has closed, or has sent nothing for IDLE_MS. A connection also lingers if closing would discard its output
+ * (conn_kernel.c). */
 #include "net/conn.h"
 
 #include <sys/ioctl.h>
@@ -53,7 +54,8 @@ void conn_linger(struct conn *conn)
     }
     transport_end(&conn->transport);
     /* Reserved connections are too few to linger. */
-    if (conn->eof || conn_is_candidate(conn) || (!conn->refused_request && !has_unread(conn))) {
+    const bool may_send = !conn->eof && (conn->refused_request || has_unread(conn));
+    if (conn_is_candidate(conn) || (!may_send && !conn_kernel_would_keep(conn))) {
         conn_close(conn, conn->why);
         return;
     }

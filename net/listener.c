@@ -142,7 +142,7 @@ void listener_suspend(struct listener *l, bool is_suspended)
 
 void listener_limit_buffers(struct listener *l, unsigned bytes)
 {
-    for (unsigned i = 0; i < l->n_open && bytes != l->buffer_bytes; i++) {
+    for (unsigned i = 0; i < l->n_open && bytes != l->buffer_bytes && !l->is_unix; i++) {
         socket_limit_buffers(l->sockets[i].fd, bytes);
     }
     l->buffer_bytes = bytes;

@@ -138,8 +138,8 @@ void server_suspend_ports(struct server *server, bool is_suspended);
 void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
 /* Call it if the kernel's buffers of sockets count towards the process's memory limit. New connections then get buffers
- * that take about `bytes` together. 0 ends that. */
-void server_limit_sockets(struct server *server, uint64_t bytes);
+ * that take about `bytes` together. 0 ends that. `used_bytes` is what the kernel holds now. */
+void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes);
 /* With server_limit_sockets, this makes conn_counted include what the kernel holds now. Call it before choosing which
  * connections to close. */
 void server_probe_sockets(struct server *server);

@@ -2,17 +2,18 @@
 
 #include <errno.h>
 #include <linux/sock_diag.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The receive buffer with which Linux starts a connection. */
-#define FIRST_RECEIVE_BYTES (128u * 1024)
+#define RECEIVE_LOCK 2 /* SOCK_RCVBUF_LOCK */
 #ifndef SO_BUF_LOCK
 #define SO_BUF_LOCK 72 /* not in the headers of older systems */
 #endif
@@ -174,16 +175,51 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
 }
 
+static bool lock_sizes(int fd, int locks)
+{
+    return setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof(locks)) == 0;
+}
+
+static void set_size(int fd, int option, unsigned bytes)
+{
+    const unsigned half = bytes / 2; /* the kernel doubles it */
+
+    (void)setsockopt(fd, SOL_SOCKET, option, &half, sizeof(half));
+}
+
+/* Setting a size also fixes it, which can't be undone before Linux 5.15. */
 void socket_limit_buffers(int fd, unsigned bytes)
 {
-    const int receive = (int)(bytes != 0 ? bytes : FIRST_RECEIVE_BYTES) / 2; /* the kernel doubles it */
-    const int unlocked = 0;
-
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &receive, sizeof(receive));
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
-    if (bytes == 0) { /* before Linux 5.15, the size stays fixed */
-        (void)setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &unlocked, sizeof(unlocked));
+    if (lock_sizes(fd, 0)) {
+        set_size(fd, SO_RCVBUF, bytes != 0 && bytes < SOCKET_USUAL_BYTES ? bytes : SOCKET_USUAL_BYTES);
+        (void)lock_sizes(fd, 0);
     }
+}
+
+void socket_limit_send(int fd, unsigned bytes)
+{
+    if (bytes < SOCKET_USUAL_BYTES) {
+        set_size(fd, SO_SNDBUF, bytes);
+    }
+}
+
+void socket_set_receive_bytes(int fd, unsigned bytes)
+{
+    set_size(fd, SO_RCVBUF, bytes);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof(bytes)); /* it was set for the first size */
+}
+
+void socket_fix_receive(int fd, bool is_fixed)
+{
+    (void)lock_sizes(fd, is_fixed ? RECEIVE_LOCK : 0);
+}
+
+bool socket_has_unsent(int fd)
+{
+    int bytes = 0;
+
+    return ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0;
 }
 
 unsigned socket_receive_bytes(int fd)
@@ -207,7 +243,11 @@ size_t socket_buffered(int fd)
 
 void socket_reset(int fd)
 {
-    (void)connect(fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr));
+    const struct linger at_close = {.l_onoff = 1};
+
+    if (connect(fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr)) != 0) {
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_close, sizeof(at_close));
+    }
 }
 
 void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms)

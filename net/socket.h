@@ -9,6 +9,8 @@
 
 /* The size of the longest name, "[ffff:...:255.255.255.255]:65535", with the NUL. */
 #define SOCKET_NAME_MAX 64u
+/* About the size with which Linux starts a buffer. */
+#define SOCKET_USUAL_BYTES (128u * 1024)
 
 /* Gives a non-blocking socket that listens on one numeric address. Or returns a libuv error, which is negative; then
  * *error, a static text, says what to do. */
@@ -28,14 +30,21 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s);
  * that the connection works at once after a short partition. It ends after `unacked_ms` without an acknowledgement,
  * when reconnecting is faster than the next retransmission. Errors are ignored. */
 void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms);
-/* Bounds what the kernel buffers for each connection of a listening socket: `bytes` of input, and as many unsent ones.
- * 0 leaves the sizes to the kernel. It applies to later connections only: a TCP window can't be taken back. */
+/* Later connections of a listening TCP socket keep about `bytes` of unsent output, and their buffers for input begin
+ * with at most that size. 0 leaves both to the kernel. */
 void socket_limit_buffers(int fd, unsigned bytes);
+/* Lowers the size of a connection's buffer for output. */
+void socket_limit_send(int fd, unsigned bytes);
+/* Sets the size of a connection's buffer for input, and fixes it. The kernel enlarges only one that is not fixed. */
+void socket_set_receive_bytes(int fd, unsigned bytes);
+void socket_fix_receive(int fd, bool is_fixed);
+/* True if output of a TCP connection waits for the client to read. */
+bool socket_has_unsent(int fd);
 /* Returns the size of a connection's buffer for input. */
 unsigned socket_receive_bytes(int fd);
 /* Returns the memory of a connection's buffers in the kernel. */
 size_t socket_buffered(int fd);
-/* Resets a TCP connection, which frees its buffers at once. The descriptor stays open. */
+/* Resets a TCP connection, which frees its buffers at once, or else when it is closed. The descriptor stays open. */
 void socket_reset(int fd);
 /* Both write "1.2.3.4:80" or "[::1]:80", as Redis does, or "?:0" if the address is unknown. */
 void socket_peer_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);

@@ -119,24 +119,26 @@ uint64_t cgroup_kernel_bytes(const char *directory)
 {
     static const char *const others[] = {"anon ", "file ", "slab_reclaimable "};
     char path[CGROUP_PATH_BYTES + 16], line[128];
-    uint64_t bytes = read_number(directory, "memory.current", 0);
+    const uint64_t before = read_number(directory, "memory.current", 0);
+    uint64_t explained = 0;
     unsigned n_found = 0;
 
     (void)snprintf(path, sizeof path, "%s/memory.stat", directory);
-    FILE *file = bytes != 0 && bytes != UINT64_MAX ? fopen(path, "re") : NULL;
+    FILE *file = before != 0 && before != UINT64_MAX ? fopen(path, "re") : NULL;
     if (file == NULL) {
         return UINT64_MAX;
     }
     while (n_found < 3 && fgets(line, sizeof line, file) != NULL) {
         for (unsigned i = 0; i < 3; i++) {
             if (text_starts_with(line, others[i])) {
-                bytes = saturating_sub(bytes, strtoull(line + strlen(others[i]), NULL, 10));
+                explained += strtoull(line + strlen(others[i]), NULL, 10);
                 n_found++;
             }
         }
     }
     (void)fclose(file);
-    return n_found == 3 ? bytes : UINT64_MAX;
+    const uint64_t current = min_u64(before, read_number(directory, "memory.current", 0)); /* it may have changed */
+    return n_found == 3 ? saturating_sub(current, explained) : UINT64_MAX;
 }
 
 bool cgroup_find_usage(const char *root, char directory[CGROUP_PATH_BYTES])

@@ -211,9 +211,9 @@ void server_set_memory_max(struct server *server, uint64_t bytes)
 {
     (void)server, (void)bytes;
 }
-void server_limit_sockets(struct server *server, uint64_t bytes)
+void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes)
 {
-    (void)server, (void)bytes;
+    (void)server, (void)bytes, (void)used_bytes;
 }
 void server_check_memory(struct server *server)
 {

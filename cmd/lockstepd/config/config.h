@@ -143,12 +143,12 @@ struct config {
     uint64_t maxmemory_safe;    /* the data per group that fits on all members if all groups are full */
     uint64_t maxmemory_default; /* the total for all groups; per group below feature level 8 */
     uint64_t maxmemory_cold;    /* what tiering is expected to add to that total when the data has grown */
-    uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX]; /* the limits in force */
-    uint64_t maxmemory_clients;                     /* limit for all client connections; 0: maxmemory_clients_safe */
-    uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
-    uint64_t maxmemory_clients_most;                /* clients above this would end the node; 0: unknown */
-    uint64_t socket_memory_bytes;                   /* for server_limit_sockets; set by the node */
-    uint64_t maxmemory_clients_exempt;              /* above this, CLIENT NO-EVICT spares nobody; 0: it always does */
+    uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX];  /* the limits in force */
+    uint64_t maxmemory_clients;                      /* limit for all client connections; 0: maxmemory_clients_safe */
+    uint64_t maxmemory_clients_safe;                 /* set by node_start, 0 before */
+    uint64_t maxmemory_clients_most;                 /* clients above this would end the node; 0: unknown */
+    uint64_t socket_memory_bytes, socket_used_bytes; /* for server_limit_sockets; set by the node */
+    uint64_t maxmemory_clients_exempt;               /* above this, CLIENT NO-EVICT spares nobody; 0: it always does */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
     bool feed;          /* record changes for XREAD of __feed__ */

@@ -37,7 +37,7 @@ size_t sentinel_client_bytes(const void *client)
 void sentinel_limit_memory(const struct sentinel *s)
 {
     server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats_of(s).current * ordinary_bytes(s));
-    server_limit_sockets(s->server, s->config->socket_memory_bytes / 4);
+    server_limit_sockets(s->server, s->config->socket_memory_bytes / 4, s->config->socket_used_bytes / 4);
 }
 
 bool sentinel_is_full(const struct sentinel *s)

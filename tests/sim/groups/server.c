@@ -50,9 +50,9 @@ void server_free_lost_output(struct server *server)
 
 /* --- There are no sockets and no threads -------------------------------------------------------------------------- */
 
-void server_limit_sockets(struct server *server, uint64_t bytes)
+void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes)
 {
-    (void)server, (void)bytes;
+    (void)server, (void)bytes, (void)used_bytes;
 }
 
 void server_probe_sockets(struct server *server)

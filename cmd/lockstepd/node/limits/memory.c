@@ -21,7 +21,7 @@
 /* What the kernel keeps for a socket in any case. */
 #define SOCKET_BYTES_MIN ((uint64_t)2 * 1024)
 /* Where the limit counts the buffers of sockets, they are sized for this part of it. */
-#define SOCKETS_PART 4u
+#define SOCKETS_PART 8u
 /* A node that has nothing left still serves an operator. */
 #define CLIENTS_BYTES_MIN ((uint64_t)512 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
@@ -488,9 +488,10 @@ static void limit_clients(void *ctx)
         c->maxmemory_clients_exempt = beside;
     }
     c->socket_memory_bytes = m->budget.cgroup[0] != '\0' ? m->budget.bytes / SOCKETS_PART : 0;
+    c->socket_used_bytes = saturating_sub(m->kernel_bytes, client_stats(m).sockets * SOCKET_BYTES_MIN);
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
-        server_limit_sockets(node_server(m->node), c->socket_memory_bytes);
+        server_limit_sockets(node_server(m->node), c->socket_memory_bytes, c->socket_used_bytes);
     }
 }
 
