@@ -1,12 +1,7 @@
 /* The linker sends the program's calls of malloc and its kin here. They count for the account (util/account.h), and the
- * blocks of node/limits/swap.h become a part of the heap, so that their owners can free them without knowing where they
- * lie. A large block that would end the process may be swapped, whoever asks for it. So no block from here may be freed
- * by a shared library.
- *
- * A program without this file gets no such blocks, and is refused none (base/refusable.h). Any thread. */
-#include <malloc.h>
-
-#include "base/number.h"
+ * blocks of node/limits/swap.h become a part of the heap, so that whoever gets an entry can free it without knowing
+ * where it lies. A program without this file gets no such blocks, and is refused none (base/refusable.h). Any thread.
+ */
 #include "base/swappable.h"
 #include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/util/account.h"
@@ -19,11 +14,6 @@ void *swap_block_new(size_t bytes)
 bool heap_has_capacity(size_t queued, size_t bytes)
 {
     return swap_heap_has_capacity(queued, bytes);
-}
-
-static bool is_large(size_t bytes)
-{
-    return __builtin_expect(bytes >= SWAPPABLE_BYTES_MIN, 0);
 }
 
 /* Few blocks of malloc are aligned to a page. */
@@ -39,31 +29,16 @@ void *__real_calloc(size_t n, size_t bytes);
 void *__real_realloc(void *address, size_t bytes);
 void *__real_aligned_alloc(size_t alignment, size_t bytes);
 
-static __attribute__((noinline)) void *malloc_large(size_t bytes)
-{
-    void *block = swap_rescue(0, bytes);
-
-    return block != NULL ? block : __real_malloc(bytes);
-}
-
 __attribute__((used)) void *__wrap_malloc(size_t bytes)
 {
     account_allocated_bytes += bytes;
-    return is_large(bytes) ? malloc_large(bytes) : __real_malloc(bytes);
-}
-
-static __attribute__((noinline)) void *calloc_large(size_t n, size_t element_bytes)
-{
-    size_t bytes;
-    void *block = __builtin_mul_overflow(n, element_bytes, &bytes) ? NULL : swap_rescue(0, bytes);
-
-    return block != NULL ? block : __real_calloc(n, element_bytes);
+    return __real_malloc(bytes);
 }
 
 __attribute__((used)) void *__wrap_calloc(size_t n, size_t bytes)
 {
     account_allocated_bytes += n * bytes;
-    return is_large(n * bytes) ? calloc_large(n, bytes) : __real_calloc(n, bytes);
+    return __real_calloc(n, bytes);
 }
 
 __attribute__((used)) void *__wrap_aligned_alloc(size_t alignment, size_t bytes)
@@ -88,20 +63,17 @@ __attribute__((used)) void __wrap_free(void *address)
     }
 }
 
-static __attribute__((noinline)) void *realloc_large(void *address, size_t bytes)
+static __attribute__((noinline)) void *realloc_aligned(void *address, size_t bytes)
 {
-    const size_t mapped = may_be_mapped(address) ? swap_bytes_of(address) : 0;
-    const size_t had = mapped != 0 ? mapped : malloc_usable_size(address);
-    void *block = mapped != 0       ? swappable_malloc(bytes > 0 ? bytes : 1)
-                  : is_large(bytes) ? swap_rescue(had, bytes)
-                                    : NULL;
+    const size_t had = swap_bytes_of(address);
 
-    if (block == NULL) {
-        return mapped != 0 ? NULL : __real_realloc(address, bytes);
+    if (had == 0) {
+        return __real_realloc(address, bytes);
     }
-    if (address != NULL) {
-        memcpy(block, address, min_u64(had, bytes));
-        __wrap_free(address);
+    void *block = swappable_malloc(bytes > 0 ? bytes : 1);
+    if (block != NULL) {
+        memcpy(block, address, had < bytes ? had : bytes);
+        (void)swap_unmap(address);
     }
     return block;
 }
@@ -109,6 +81,6 @@ static __attribute__((noinline)) void *realloc_large(void *address, size_t bytes
 __attribute__((used)) void *__wrap_realloc(void *address, size_t bytes)
 {
     account_allocated_bytes += bytes;
-    return is_large(bytes) || may_be_mapped(address) ? realloc_large(address, bytes) : __real_realloc(address, bytes);
+    return may_be_mapped(address) ? realloc_aligned(address, bytes) : __real_realloc(address, bytes);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -134,8 +134,7 @@ static struct MHD_Response *response_new(const struct http_answer *answer)
         return MHD_create_response_from_buffer(answer->len, (void *)(uintptr_t)answer->constant,
                                                MHD_RESPMEM_PERSISTENT);
     }
-    /* The program's `free` may not be the one that the library would call. */
-    return answer->body != NULL ? MHD_create_response_from_buffer_with_free_callback(answer->len, answer->body, free)
+    return answer->body != NULL ? MHD_create_response_from_buffer(answer->len, answer->body, MHD_RESPMEM_MUST_FREE)
                                 : NULL;
 }
 

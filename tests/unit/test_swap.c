@@ -3,28 +3,19 @@
 
 #include <check.h>
 #include <pthread.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/swappable.h"
 #include "tests/unit/suite.h"
 
 #define LARGE SWAPPABLE_BYTES_MIN
 
-static bool is_short, is_exhausted;
+static bool is_short;
 
 static enum swap_need need_cb(void *ctx, uint64_t bytes)
 {
     (void)ctx, (void)bytes;
     return is_short ? SWAP_NEEDED : SWAP_NEEDLESS;
-}
-
-static enum swap_need need_rescue_cb(void *ctx, uint64_t had, uint64_t bytes)
-{
-    (void)ctx, (void)had, (void)bytes;
-    return is_exhausted ? SWAP_NEEDED : SWAP_NEEDLESS;
 }
 
 static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
@@ -37,9 +28,7 @@ static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
 static void setup(void)
 {
     is_short = true;
-    is_exhausted = false;
-    swap_start(&(struct swap_config){
-        .dir = ".", .need = need_cb, .need_rescue = need_rescue_cb, .has_capacity = has_capacity_cb});
+    swap_start(&(struct swap_config){.dir = ".", .need = need_cb, .has_capacity = has_capacity_cb});
 }
 
 static void expect_on_heap(size_t bytes)
@@ -75,48 +64,6 @@ START_TEST(a_block_keeps_its_bytes_between_heap_and_files)
     block = realloc(block, 5);
     ck_assert_uint_eq(swap_stats().bytes, 0);
     ck_assert_str_eq(block, "text");
-    free(block);
-}
-END_TEST
-
-/* The compiler must not know that these are the C library's functions, which change no variable of this file. */
-static void *(*volatile plain_malloc)(size_t) = malloc;
-static void *(*volatile plain_calloc)(size_t, size_t) = calloc;
-static void *(*volatile plain_realloc)(void *, size_t) = realloc;
-
-START_TEST(any_large_block_is_swapped_as_the_last_resort)
-{
-    char *grown = plain_malloc(LARGE);
-
-    ck_assert_uint_eq(swap_stats().bytes, 0);
-    grown[LARGE - 1] = 'x';
-    is_exhausted = true;
-    grown = plain_realloc(grown, 2 * LARGE);
-    char *zeros = plain_calloc(LARGE, 2), *large = plain_malloc(LARGE), *small = plain_malloc(LARGE - 1);
-    ck_assert_uint_eq(swap_stats().bytes, 5 * LARGE);
-    ck_assert_int_eq(grown[LARGE - 1], 'x');
-    ck_assert_int_eq(zeros[2 * LARGE - 1], 0);
-    free(grown);
-    free(zeros);
-    free(large);
-    free(small);
-    ck_assert_uint_eq(swap_stats().bytes, 0);
-}
-END_TEST
-
-START_TEST(a_child_shares_no_block_and_gets_none)
-{
-    void *block = swappable_malloc(LARGE);
-    unsigned char is_resident;
-    int status;
-
-    is_exhausted = true;
-    const pid_t pid = fork();
-    if (pid == 0) {
-        _exit(mincore(block, 1, &is_resident) == 0 || swap_bytes_of(plain_malloc(LARGE)) != 0);
-    }
-    ck_assert_int_eq(waitpid(pid, &status, 0), pid);
-    ck_assert_int_eq(status, 0);
     free(block);
 }
 END_TEST
@@ -172,8 +119,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, only_large_blocks_are_swapped_and_only_while_memory_is_short);
     tcase_add_test(tcase, a_block_keeps_its_bytes_between_heap_and_files);
-    tcase_add_test(tcase, any_large_block_is_swapped_as_the_last_resort);
-    tcase_add_test(tcase, a_child_shares_no_block_and_gets_none);
     tcase_add_test(tcase, other_threads_free_blocks_and_get_none);
     tcase_add_test(tcase, without_space_a_block_is_on_the_heap);
     tcase_add_test(tcase, a_refusable_block_grows_only_by_what_the_heap_has_room_for);

@@ -11,7 +11,6 @@
 #define CHECK_MS 1000u
 /* A leader sends a declined entry again within this time, unless its election timeout is unusually long. */
 #define DECLINED_MS 10000u
-#define RESCUED_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 
 static uint64_t used_bytes(struct node_memory *m)
 {
@@ -48,19 +47,6 @@ static enum swap_need swap_need_cb(void *ctx, uint64_t bytes)
         return SWAP_NEEDLESS;
     }
     return used + 2 * bytes > m->budget.bytes ? SWAP_NEEDED : SWAP_WANTED;
-}
-
-/* Other blocks stay on the heap unless they take the last sixteenth of the memory. A very large one stays there anyway:
- * it is filled gradually, if at all, and its command is stopped by the growth that it causes. */
-static enum swap_need need_rescue_cb(void *ctx, uint64_t had, uint64_t bytes)
-{
-    struct node_memory *m = ctx;
-    const uint64_t fatal = m->account.fatal_bytes, peak = used_bytes(m) + bytes - had;
-
-    if (fatal == 0 || bytes > RESCUED_BYTES_MAX || peak <= fatal - fatal / 16 || why_files_count(m) != NULL) {
-        return SWAP_NEEDLESS;
-    }
-    return peak > fatal ? SWAP_NEEDED : SWAP_WANTED;
 }
 
 /* Returns the memory that the data may still take, which committed entries do without asking. */
@@ -161,7 +147,7 @@ uint64_t node_buffers_left_for_clients(const struct node_memory *m)
 
 void node_buffers_start(struct node_memory *m)
 {
-    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, need_rescue_cb, has_capacity_cb, m});
+    swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
     m->windows.can_load = outgrown_can_load;

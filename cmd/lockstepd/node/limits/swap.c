@@ -77,9 +77,6 @@ static int map_file(const char *dir, size_t bytes, void **address)
         error = errno;
     }
     (void)close(fd);
-    if (error == 0) {
-        (void)madvise(*address, bytes, MADV_DONTFORK); /* a child would share the pages, and not get a copy */
-    }
     for (size_t at = 0; *address != MAP_FAILED && at < bytes; at += SWAP_ALIGNMENT) {
         ((volatile char *)*address)[at] = 0;
     }
@@ -117,14 +114,6 @@ static int unmap_cb(const void *arg)
 
 /* --- Blocks ------------------------------------------------------------------------------------------------------- */
 
-/* A child has neither the blocks nor the thread that makes them. */
-static void forked_cb(void)
-{
-    blocks.n = 0;
-    unlock();
-    swap_stop();
-}
-
 void swap_start(const struct swap_config *config)
 {
     struct statfs fs;
@@ -138,7 +127,7 @@ void swap_start(const struct swap_config *config)
     } else if (fd >= 0) {
         (void)close(fd);
     }
-    (void)pthread_atfork(lock, unlock, forked_cb);
+    (void)pthread_atfork(lock, unlock, unlock); /* a child frees memory, too */
 }
 
 void swap_stop(void)
@@ -171,8 +160,9 @@ const char *swap_why_blocked(uint64_t bytes)
     return space < bytes ? "its disk has too little free space" : NULL;
 }
 
-static void *map(size_t bytes, enum swap_need need)
+void *swap_map(size_t bytes)
 {
+    const enum swap_need need = own.config.dir != NULL ? own.config.need(own.config.ctx, bytes) : SWAP_NEEDLESS;
     const unsigned wait_ms = need == SWAP_NEEDED ? UINT_MAX : IO_THREAD_WAIT_MS;
 
     if (need == SWAP_NEEDLESS || !io_thread_drain(&files, wait_ms)) {
@@ -195,18 +185,6 @@ static void *map(size_t bytes, enum swap_need need)
     }
     own.stats.blocks += address != NULL;
     return address;
-}
-
-void *swap_map(size_t bytes)
-{
-    return own.config.dir != NULL ? map(bytes, own.config.need(own.config.ctx, bytes)) : NULL;
-}
-
-void *swap_rescue(size_t had, size_t bytes)
-{
-    const struct swap_config *c = &own.config;
-
-    return c->need_rescue != NULL && bytes > had ? map(bytes, c->need_rescue(c->ctx, had, bytes)) : NULL;
 }
 
 bool swap_heap_has_capacity(size_t queued, size_t bytes)

@@ -1,6 +1,6 @@
-/* Keeps large blocks in files while memory is short, above all those of base/swappable.h. Leaders don't know of each
- * other, so their entries may meet at any node, and none can be refused there. The system may write the pages of a file
- * out to make way, where it would end the process for as much heap. The files have no name, and go with their blocks.
+/* Keeps the large blocks of base/swappable.h in files while memory is short. Leaders don't know of each other, so their
+ * entries may meet at any node, and none can be refused there. The system may write the pages of a file out to make
+ * way, where it would end the process for as much heap. The files have no name, and go with their blocks.
  *
  * Only the thread that has called swap_start gets such blocks. Another one makes and removes the files, so that a disk
  * that hangs stops the caller only if it can't do without. */
@@ -21,10 +21,9 @@ enum swap_need {
 };
 
 struct swap_config {
-    const char *dir;                                                        /* borrowed until swap_stop */
-    enum swap_need (*need)(void *ctx, uint64_t bytes);                      /* for swap_map */
-    enum swap_need (*need_rescue)(void *ctx, uint64_t had, uint64_t bytes); /* for swap_rescue; optional */
-    bool (*has_capacity)(void *ctx, uint64_t queued, uint64_t bytes);       /* implements swap_heap_has_capacity */
+    const char *dir; /* borrowed until swap_stop */
+    enum swap_need (*need)(void *ctx, uint64_t bytes);
+    bool (*has_capacity)(void *ctx, uint64_t queued, uint64_t bytes); /* implements swap_heap_has_capacity */
     void *ctx;
 };
 
@@ -43,8 +42,6 @@ struct swap_stats swap_stats(void);
 const char *swap_why_blocked(uint64_t bytes);
 /* Returns a new block, or NULL if it is not wanted in a file, or no file can be made. */
 void *swap_map(size_t bytes);
-/* Like swap_map, for any block that grows from `had` bytes. It gets a file only as the last resort. */
-void *swap_rescue(size_t had, size_t bytes);
 /* True if the heap may grow by so many bytes that can be refused. Always true on other threads. */
 bool swap_heap_has_capacity(size_t queued, size_t bytes);
 /* Any thread. Returns the size of a block of swap_map, and 0 for any other address. */
