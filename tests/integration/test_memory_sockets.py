@@ -4,6 +4,7 @@ cgroup's files themselves. `./dev machine sockets` has a real one."""
 import contextlib
 import re
 import socket
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from harness import expect, expect_equal, test
 from test_memory import MIB
 from test_memory_account import CGROUP, account, limited, need_real_sizes
 from test_memory_queues import many_files
+from test_memory_traffic import fill
 from test_tls import TlsClient, TlsCluster
 
 LIMIT = 128 * MIB
@@ -60,8 +62,53 @@ def later_connections_get_smaller_buffers_from_the_kernel() -> None:
             clients = [stack.enter_context(node.client()) for _ in range(400)]
             clients[-1].call("PING")
             windows.append(window(clients[-1].socket))
-            expect_equal(clients[-1].call("SET", "key", b"v" * MIB), "OK", "the reply to a large write")
         expect(0 < windows[2] < windows[0] < 32768, "the windows are %r", windows)
+        clients[-1].call("SET", "key", b"v" * MIB)
+        expect(window(clients[-1].socket) > 32768, "after an upload the window is %d", window(clients[-1].socket))
+
+
+@test
+def few_idle_clients_go_when_their_buffers_no_longer_fit() -> None:
+    with small_node("--maxmemory-policy", "allkeys-random") as node, contextlib.ExitStack() as stack:
+        fill(node, [""])
+        links: list[socket.socket] = []
+        while node.info("stats")["evicted_clients"] == "0":
+            links += [stack.enter_context(socket.create_connection((HOST, node.port))) for _ in range(50)]
+        expect(sum(map(is_connected, links)) > len(links) * 0.9 > 4000, "%d of %d are connected",
+               sum(map(is_connected, links)), len(links))
+
+
+@test
+def closed_connections_leave_no_output_in_a_kernel_that_holds_much() -> None:
+    with small_node() as node, contextlib.ExitStack() as stack:
+        node.call("SET", "value", b"v" * 12000)
+        charge(node, LIMIT // 6)
+        requests, stalled = Client.encode("GET", "value") + Client.encode("QUIT"), []
+
+        def one_is_reset() -> bool:
+            """The first ones may close before the node has measured."""
+            stalled.append(stall(stack, node.port, requests))
+            return not all(map(is_connected, stalled))
+
+        wait_for(one_is_reset, what="a reset")
+        with stall(stack, node.port, requests).makefile("rb") as replies:
+            expect(replies.read().endswith(b"v\r\n+OK\r\n"), "a client that reads has lost replies")
+
+
+@test
+def the_unix_socket_refuses_clients_while_the_kernel_holds_too_much() -> None:
+    def greet(path: str) -> bytes:
+        with socket.socket(socket.AF_UNIX) as link:
+            link.connect(path)
+            with contextlib.suppress(BrokenPipeError):
+                link.sendall(Client.encode("PING"))
+            return link.recv(100)
+
+    with tempfile.TemporaryDirectory() as folder, small_node("--unixsocket", folder + "/socket") as node:
+        charge(node, LIMIT // 3)
+        wait_for(lambda: b"max number of clients" in greet(folder + "/socket"), what="a refusal")
+        charge(node, 1)
+        wait_for(lambda: greet(folder + "/socket") == b"+PONG\r\n", what="a reply")
 
 
 @test

@@ -4,6 +4,8 @@ crowd.py PID KIND CLIENTS
 
 The kinds of clients:
     get        ask for large values, and read nothing
+    quit       ask for a smaller value, then QUIT, and read nothing
+    unix       as `get`, at the Unix socket
     subscribe  get many messages, and read nothing
     send       send large values as fast as they can
     block      send large values after a command that blocks
@@ -13,6 +15,7 @@ The node, whose process is PID, hangs while they begin. Afterwards it must still
 import contextlib
 import os
 import resource
+import select
 import signal
 import socket
 import sys
@@ -29,17 +32,19 @@ def encode(*words: bytes) -> bytes:
 STREAM = encode(b"SET", b"0", VALUE) * 10
 # What a client sends first, and what it then repeats.
 KINDS = {"get": (encode(b"GET", b"0") * 100, b""),
+         "quit": (encode(b"GETRANGE", b"0", b"0", b"24000") + encode(b"QUIT"), b""),
+         "unix": (encode(b"GET", b"0") * 100, b""),
          "subscribe": (encode(b"SUBSCRIBE", b"news"), b""),
          "send": (b"", STREAM),
          "block": (encode(b"BLPOP", b"nothing", b"0"), STREAM)}
 
 
-def connect() -> socket.socket:
-    link = socket.socket()
+def connect(is_unix: bool) -> socket.socket:
+    link = socket.socket(socket.AF_UNIX if is_unix else socket.AF_INET)
     link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)  # so that the unread bytes stay at the node
     link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 100_000)
     with contextlib.suppress(ConnectionResetError):
-        link.connect(("127.0.0.1", PORT))
+        link.connect("socket" if is_unix else ("127.0.0.1", PORT))
     return link
 
 
@@ -49,7 +54,9 @@ def call(link: socket.socket, *words: bytes) -> bytes:
 
 
 def is_connected(link: socket.socket) -> bool:
-    return link.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == b"\1"
+    ended = select.poll()
+    ended.register(link, select.POLLRDHUP)
+    return not ended.poll(0)
 
 
 def send_more(sent: dict[socket.socket, int], first: bytes, repeated: bytes) -> None:
@@ -63,7 +70,7 @@ def main(pid: int, kind: str, n_clients: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (20000, 20000))
     with contextlib.ExitStack() as stack:
         modest = stack.enter_context(socket.create_connection(("127.0.0.1", PORT), timeout=120))
-        sent = {stack.enter_context(connect()): 0 for _ in range(n_clients)}
+        sent = {stack.enter_context(connect(kind == "unix")): 0 for _ in range(n_clients)}
         call(modest, b"PING")
         os.kill(pid, signal.SIGSTOP)
         for _ in range(4):
