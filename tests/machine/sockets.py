@@ -10,7 +10,8 @@ CGROUP = "/sys/fs/cgroup/node"
 SETUP = f"""dpkg-deb --extract lockstep.deb package
     mount -t cgroup2 none /sys/fs/cgroup; echo +memory >/sys/fs/cgroup/cgroup.subtree_control; mkdir {CGROUP}"""
 START = (f"(ulimit -n 20000; echo $BASHPID >{CGROUP}/cgroup.procs;"
-         " exec package/usr/bin/lockstepd --id 1 --dir data --unixsocket $PWD/socket --election-timeout-ms 5000 >>node.log 2>&1) & echo $!")
+         " exec package/usr/bin/lockstepd --id 1 --dir data --unixsocket $PWD/socket"
+         " --election-timeout-ms 5000 >>node.log 2>&1) & echo $!")
 CROWDS = [(kind, n) for n in (30, 300, 2000) for kind in ("get", "subscribe", "send", "block")]
 CROWDS += [("unix", 600), ("quit", 3000), ("block", 6000)]
 

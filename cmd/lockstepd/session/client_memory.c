@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/session/watch.h"
 
 /* Idle connections that make room leave so much more, so that not every new one is the next to go. */
-#define NEWCOMERS_BYTES ((uint64_t)256 * 1024)
+#define SPARE_BYTES ((uint64_t)256 * 1024)
 
 size_t client_memory_bytes(const void *session)
 {
@@ -79,7 +79,7 @@ static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
         const bool takes_idle = !is_chosen && idle > limit - limit / 8 && all.sum - idle <= limit / 4;
         const size_t from = takes_idle ? all.least : all.most - all.most / 32;
         const size_t to = takes_idle ? all.least + all.least / 4 : SIZE_MAX;
-        const uint64_t aim = takes_idle ? limit - min_u64(NEWCOMERS_BYTES, limit / 8) : limit;
+        const uint64_t aim = takes_idle ? limit - min_u64(SPARE_BYTES, limit / 8) : limit;
 
         for (struct list *l = owner->all.prev; l != &owner->all && exceeds(owner, aim); l = l->prev) {
             struct session *s = LIST_OWNER(l, struct session, link);
