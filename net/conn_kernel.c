@@ -16,8 +16,11 @@
 #define SHARES 4u
 #define EARLY_SOCKETS 128u
 #define BUFFER_BYTES_MIN 4096u
-/* Each connection may grow to an equal share of half the memory, or take this part of what all have left unused. */
-#define UNUSED_PART 16u
+/* A connection's buffer may grow to this part of what all have left unused. */
+#define UNUSED_PART 32u
+/* Above this size the kernel enlarges a buffer, and may go beyond the allowance. A smaller buffer must not be cut back:
+ * its sender would wait for the larger window that it has once seen. */
+#define TUNED_BYTES_MIN ((uint64_t)2 * SOCKET_USUAL_BYTES)
 #define UNREPORTED_BYTES_MAX (128u * 1024)
 #define PROBE_INTERVAL_NS ((uint64_t)10 * 1000 * 1000)
 
@@ -67,6 +70,7 @@ void conn_kernel_begin(struct conn *conn, int fd)
     if (conn->tcp.type == UV_NAMED_PIPE) {
         socket_limit_send(fd, first_bytes(server));
     } else {
+        socket_fix_receive(fd, true);
         set_receive_bytes(conn, socket_receive_bytes(fd));
     }
     size_ports(server);
@@ -76,16 +80,14 @@ static void resize(struct conn *conn, bool is_filled)
 {
     const struct server *server = conn->server;
     const uint64_t unused = saturating_sub(server->socket_memory_bytes, server->stats.receive_bytes);
-    const uint64_t share = max_u64(server->socket_memory_bytes / 2 / server->stats.sockets, unused / UNUSED_PART);
-    const uint64_t allowance = min_u64(max_u64(share, conn->receive_bytes), INT32_MAX);
+    const uint64_t allowance = min_u64(max_u64(unused / UNUSED_PART, conn->receive_bytes), INT32_MAX);
     const uint64_t bytes = socket_receive_bytes(conn_fd(conn));
-    /* The kernel does not enlarge a buffer that is much smaller than usual. */
-    const uint64_t wanted = is_filled && bytes < SOCKET_USUAL_BYTES ? min_u64(4 * bytes, SOCKET_USUAL_BYTES) : bytes;
+    const uint64_t wanted = is_filled && bytes < TUNED_BYTES_MIN ? min_u64(4 * bytes, TUNED_BYTES_MIN) : bytes;
 
     if (min_u64(wanted, allowance) != bytes) {
         socket_set_receive_bytes(conn_fd(conn), (unsigned)min_u64(wanted, allowance));
     }
-    socket_fix_receive(conn_fd(conn), wanted >= allowance);
+    socket_fix_receive(conn_fd(conn), wanted < TUNED_BYTES_MIN || wanted >= allowance);
     set_receive_bytes(conn, socket_receive_bytes(conn_fd(conn)));
 }
 

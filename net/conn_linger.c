@@ -3,7 +3,7 @@
  * If a socket is closed while bytes lie unread, the system resets the connection, and the client may never see the last
  * reply: for instance why its request was refused. So a connection that closes after its last reply continues reading,
  * and discards what comes. When all output is written it tells the client that no more will follow, and closes when the
- * client has closed, or has sent nothing for IDLE_MS. A connection also lingers if closing would discard its output
+ * client has closed, or has sent nothing for IDLE_MS. A connection also lingers while closing would discard its output
  * (conn_kernel.c). */
 #include "net/conn.h"
 
@@ -26,7 +26,8 @@ static void sweep_cb(uv_timer_t *timer)
     for (struct list *l = server->lingering.next, *next; l != &server->lingering; l = next) {
         struct conn *conn = LIST_OWNER(l, struct conn, ready);
         next = l->next;
-        if (now - conn->heard_ms >= IDLE_MS || now - conn->linger_ms >= LINGER_MS_MAX) {
+        if ((now - conn->heard_ms >= IDLE_MS && !conn_kernel_would_keep(conn)) ||
+            now - conn->linger_ms >= LINGER_MS_MAX) {
             conn_close(conn, conn->why);
         }
     }

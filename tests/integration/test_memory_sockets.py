@@ -4,6 +4,7 @@ cgroup's files themselves. `./dev machine sockets` has a real one."""
 import contextlib
 import re
 import socket
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -39,6 +40,12 @@ def charge_until_short(node: Node, beyond_bytes: int) -> None:
 def window(link: socket.socket) -> int:
     """Returns how many bytes the node's kernel has offered to take (tcpi_snd_wnd)."""
     return int.from_bytes(link.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 232)[228:], "little")
+
+
+def receive_buffers(node: Node) -> list[int]:
+    """Returns the sizes of the buffers of the node's clients."""
+    sockets = subprocess.check_output(["ss", "-tmnH", "sport", "=", f":{node.port}"], text=True)
+    return [int(size) for size in re.findall(r",rb(\d+)", sockets)]
 
 
 def is_connected(link: socket.socket) -> bool:
@@ -79,20 +86,47 @@ def few_idle_clients_go_when_their_buffers_no_longer_fit() -> None:
 
 
 @test
-def closed_connections_leave_no_output_in_a_kernel_that_holds_much() -> None:
+def buffers_that_grow_share_a_bounded_amount() -> None:
+    with small_node("--maxmemory-policy", "allkeys-random") as node, contextlib.ExitStack() as stack:
+        fill(node, [""])
+        pool = []
+        for _ in range(1000):
+            pool.append(stack.enter_context(node.client()))
+            pool[-1].once("EXISTS", b"k" * 150_000)
+        expect(sum(receive_buffers(node)) < LIMIT // 5, "the buffers take %d bytes", sum(receive_buffers(node)))
+        expect_equal(node.info("stats")["evicted_clients"], "0", "the clients that were evicted")
+
+
+@test
+def a_small_buffer_is_never_cut_back() -> None:
+    """Its sender would then wait 200 ms for each window."""
+    with small_node("--io-threads", "3", "--io-threads-always-active", "yes") as node, contextlib.ExitStack() as stack:
+        for _ in range(3000):
+            stack.enter_context(node.client())
+        for _ in range(12):
+            with node.client() as client:
+                windows = []
+                for _ in range(20):
+                    client.pipeline([("EXISTS", b"k" * 20)] * 1000)
+                    windows.append(window(client.socket))
+                expect(2 * windows[-1] >= max(windows), "the windows are %r", windows)
+
+
+@test
+def a_closed_connection_has_time_to_send_its_output_and_is_then_reset() -> None:
+    def idle_seconds(link: socket.socket) -> int:
+        line = re.search(rb":%d .* idle=(\d+)" % link.getsockname()[1], node.call("CLIENT", "LIST"))
+        return int(line[1]) if line else 0
+
     with small_node() as node, contextlib.ExitStack() as stack:
         node.call("SET", "value", b"v" * 12000)
         charge(node, LIMIT // 6)
-        requests, stalled = Client.encode("GET", "value") + Client.encode("QUIT"), []
-
-        def one_is_reset() -> bool:
-            """The first ones may close before the node has measured."""
-            stalled.append(stall(stack, node.port, requests))
-            return not all(map(is_connected, stalled))
-
-        wait_for(one_is_reset, what="a reset")
-        with stall(stack, node.port, requests).makefile("rb") as replies:
-            expect(replies.read().endswith(b"v\r\n+OK\r\n"), "a client that reads has lost replies")
+        wait_for(lambda: account(node, "other") > LIMIT // 8, what="the node to measure")
+        slow, stalled = (stall(stack, node.port, Client.encode("GET", "value") + Client.encode("QUIT")) for _ in "12")
+        wait_for(lambda: idle_seconds(slow) >= 3 or not is_connected(slow), what="the client to be idle")
+        with slow.makefile("rb") as replies:
+            expect(replies.read().endswith(b"v\r\n+OK\r\n"), "a client that reads late has lost replies")
+        wait_for(lambda: not is_connected(stalled), what="a reset")
 
 
 @test
