@@ -81,7 +81,7 @@ def few_idle_clients_go_when_their_buffers_no_longer_fit() -> None:
         links: list[socket.socket] = []
         while node.info("stats")["evicted_clients"] == "0":
             links += [stack.enter_context(socket.create_connection((HOST, node.port))) for _ in range(50)]
-        expect(sum(map(is_connected, links)) > len(links) * 0.9 > 4000, "%d of %d are connected",
+        expect(sum(map(is_connected, links)) > len(links) * 0.9 > 2400, "%d of %d are connected",
                sum(map(is_connected, links)), len(links))
 
 

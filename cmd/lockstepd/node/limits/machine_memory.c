@@ -13,6 +13,8 @@
 
 /* About what the kernel keeps for a connection, without its buffers. */
 #define SOCKET_BYTES ((uint64_t)4 * 1024)
+/* The part of it that a cgroup reports as reclaimable, although it is not: the socket's inode and its name. */
+#define INODE_BYTES ((uint64_t)1024)
 
 /* Memory usage, in pages. */
 struct usage {
@@ -110,7 +112,10 @@ uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n
     const uint64_t charged = budget->cgroup[0] != '\0' ? cgroup_kernel_bytes(budget->cgroup) : UINT64_MAX;
     const uint64_t estimate = budget->counts_mappings ? 0 : n_sockets * SOCKET_BYTES;
 
-    return charged != UINT64_MAX ? max_u64(charged / max_u64(budget->n_sharing, 1), estimate) : estimate;
+    if (charged == UINT64_MAX) {
+        return estimate;
+    }
+    return max_u64(charged / max_u64(budget->n_sharing, 1) + n_sockets * INODE_BYTES, estimate);
 }
 
 uint64_t machine_memory_untouched(const struct memory_budget *budget)

@@ -1,5 +1,7 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
+#include <unistd.h>
+
 #include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
@@ -19,7 +21,7 @@
 /* About what an idle connection and its session take. */
 #define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
 /* What the kernel keeps for a socket in any case. */
-#define SOCKET_BYTES_MIN ((uint64_t)2 * 1024)
+#define SOCKET_BYTES_MIN ((uint64_t)3 * 1024)
 /* Where the limit counts the buffers of sockets, they are sized for this part of it. */
 #define SOCKETS_PART 8u
 /* A node that has nothing left still serves an operator. */
@@ -458,7 +460,8 @@ static uint64_t clients_left(const struct node_memory *m)
 static uint64_t clients_left_beside_input(const struct node_memory *m)
 {
     const struct server_stats stats = client_stats(m);
-    const uint64_t unfilled = saturating_sub(stats.receive_bytes + stats.sockets * SOCKET_BYTES_MIN, m->kernel_bytes);
+    const uint64_t each = SOCKET_BYTES_MIN + (uint64_t)getpagesize(); /* a buffer may be charged a page too much */
+    const uint64_t unfilled = saturating_sub(stats.receive_bytes + stats.sockets * each, m->kernel_bytes);
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m) + unfilled);
 
     return stats.receive_bytes != 0 && m->account.fatal_bytes != 0 ? max_u64(left, CLIENTS_BYTES_MIN) : UINT64_MAX;
