@@ -114,16 +114,20 @@ def a_small_buffer_is_never_cut_back() -> None:
 
 @test
 def a_closed_connection_has_time_to_send_its_output_and_is_then_reset() -> None:
-    def idle_seconds(link: socket.socket) -> int:
-        line = re.search(rb":%d .* idle=(\d+)" % link.getsockname()[1], node.call("CLIENT", "LIST"))
-        return int(line[1]) if line else 0
-
     with small_node() as node, contextlib.ExitStack() as stack:
+        def lingering(link: socket.socket) -> re.Match[bytes] | None:
+            return re.search(rb":%d .* idle=(\d+) flags=c" % link.getsockname()[1], node.call("CLIENT", "LIST"))
+
+        def quit_unread() -> socket.socket | None:
+            """The first ones may close before the node has measured."""
+            link = stall(stack, node.port, Client.encode("GET", "value") + Client.encode("QUIT"))
+            link.recv(1, socket.MSG_PEEK)
+            return link if lingering(link) else None
+
         node.call("SET", "value", b"v" * 12000)
         charge(node, LIMIT // 6)
-        wait_for(lambda: account(node, "other") > LIMIT // 8, what="the node to measure")
-        slow, stalled = (stall(stack, node.port, Client.encode("GET", "value") + Client.encode("QUIT")) for _ in "12")
-        wait_for(lambda: idle_seconds(slow) >= 3 or not is_connected(slow), what="the client to be idle")
+        slow, stalled = (wait_for(quit_unread, what="a connection to linger") for _ in range(2))
+        wait_for(lambda: not (line := lingering(slow)) or int(line[1]) >= 3, what="the client to be idle")
         with slow.makefile("rb") as replies:
             expect(replies.read().endswith(b"v\r\n+OK\r\n"), "a client that reads late has lost replies")
         wait_for(lambda: not is_connected(stalled), what="a reset")

@@ -456,15 +456,23 @@ static uint64_t clients_left(const struct node_memory *m)
     return min_u64(max_u64(left, clients_least(m)), planned);
 }
 
-/* Returns what clients may keep if the input buffers of all their sockets fill at once. The node can't stop that. */
+/* Returns what clients may keep if the input buffers of all their sockets fill at once. The node can't stop that. If
+ * idle clients must go, each takes its buffer along, so only as many go as that requires. */
 static uint64_t clients_left_beside_input(const struct node_memory *m)
 {
     const struct server_stats stats = client_stats(m);
-    const uint64_t each = SOCKET_BYTES_MIN + (uint64_t)getpagesize(); /* a buffer may be charged a page too much */
-    const uint64_t unfilled = saturating_sub(stats.receive_bytes + stats.sockets * each, m->kernel_bytes);
-    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m) + unfilled);
 
-    return stats.receive_bytes != 0 && m->account.fatal_bytes != 0 ? max_u64(left, CLIENTS_BYTES_MIN) : UINT64_MAX;
+    if (stats.receive_bytes == 0 || m->account.fatal_bytes == 0) {
+        return UINT64_MAX;
+    }
+    const uint64_t each = SOCKET_BYTES_MIN + (uint64_t)getpagesize(); /* a buffer may be charged a page too much */
+    const uint64_t input = max_u64(stats.receive_bytes + stats.sockets * each, m->kernel_bytes);
+    const uint64_t others = saturating_sub(used_without_clients(m), m->kernel_bytes);
+    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
+    const uint64_t idle = min_u64(stats.sockets * IDLE_CLIENT_BYTES, stats.memory);
+    const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + input));
+
+    return max_u64(max_u64(saturating_sub(left, input), min_u64(part, idle)), CLIENTS_BYTES_MIN);
 }
 
 static void limit_clients(void *ctx)
