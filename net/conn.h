@@ -104,7 +104,9 @@ struct conn {
     size_t counted;         /* its bytes in server.stats.memory, where shared bytes count only once */
     size_t kernel_bytes;    /* its socket's buffers at the last server_probe_sockets; no part of `counted` */
     unsigned receive_bytes; /* its part of server_stats.receive_bytes */
-    unsigned unsized_bytes; /* input since that was last asked for */
+    unsigned burst_bytes;   /* input since burst_ms */
+    unsigned burst_ms;
+    bool is_tuned; /* the kernel chooses the size of its buffer */
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms;     /* when lingering began; when the client last sent data since */
     uint64_t iteration;               /* the loop iteration to which `iteration_requests` applies */

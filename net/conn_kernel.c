@@ -2,7 +2,8 @@
  *
  * Input arrives whether or not the process runs, so only the size of its buffers can bound it. A connection begins with
  * a size that falls with the number of connections before it. The buffer of a connection that sends much then grows,
- * up to an allowance.
+ * from a pool that all share. It never shrinks: the client could still fill the window that it was offered, or would
+ * wait for one as large.
  *
  * Output grows only by the server's own calls. The owner learns of them at checkpoints, measures, and closes the
  * connections that hold most. What a closed connection has not sent stays in the kernel, where nobody can free it. So
@@ -13,14 +14,16 @@
 
 /* A connection begins with 1/(SHARES * (n + EARLY_SOCKETS)) of the memory if there are n others. Those in a listener's
  * backlog are not counted yet, so the first ones must not get much more than later ones. */
-#define SHARES 4u
+#define SHARES 8u
 #define EARLY_SOCKETS 128u
 #define BUFFER_BYTES_MIN 4096u
 /* A connection's buffer may grow to this part of what all have left unused. */
 #define UNUSED_PART 32u
-/* Above this size the kernel enlarges a buffer, and may go beyond the allowance. A smaller buffer must not be cut back:
- * its sender would wait for the larger window that it has once seen. */
-#define TUNED_BYTES_MIN ((uint64_t)2 * SOCKET_USUAL_BYTES)
+#define GROWN_BYTES_MAX ((uint64_t)2 * SOCKET_USUAL_BYTES)
+/* A buffer grows if a quarter of its size arrives within this time. */
+#define BURST_MS 50u
+/* A client with such a round trip may need more than GROWN_BYTES_MAX. */
+#define FAR_US 2000u
 #define UNREPORTED_BYTES_MAX (128u * 1024)
 #define PROBE_INTERVAL_NS ((uint64_t)10 * 1000 * 1000)
 
@@ -69,34 +72,56 @@ void conn_kernel_begin(struct conn *conn, int fd)
     }
     if (conn->tcp.type == UV_NAMED_PIPE) {
         socket_limit_send(fd, first_bytes(server));
-    } else {
-        socket_fix_receive(fd, true);
+    } else if (socket_fix_receive(fd, true)) {
         set_receive_bytes(conn, socket_receive_bytes(fd));
     }
     size_ports(server);
 }
 
-static void resize(struct conn *conn, bool is_filled)
+/* Only the kernel can make a buffer very large, and then it can't be stopped. So the buffer counts with the largest
+ * size from then on. The kernel does not enlarge one that is much smaller than usual. */
+static void hand_over(struct conn *conn, uint64_t spare_bytes)
+{
+    if (conn->receive_bytes < SOCKET_USUAL_BYTES || socket_round_trip_us(conn_fd(conn)) < FAR_US) {
+        return;
+    }
+    const unsigned most = socket_tuned_bytes_max();
+    if (most > conn->receive_bytes && most <= spare_bytes) {
+        conn->is_tuned = socket_fix_receive(conn_fd(conn), false);
+        set_receive_bytes(conn, most);
+    }
+}
+
+static void grow(struct conn *conn)
 {
     const struct server *server = conn->server;
     const uint64_t unused = saturating_sub(server->socket_memory_bytes, server->stats.receive_bytes);
-    const uint64_t allowance = min_u64(max_u64(unused / UNUSED_PART, conn->receive_bytes), INT32_MAX);
-    const uint64_t bytes = socket_receive_bytes(conn_fd(conn));
-    const uint64_t wanted = is_filled && bytes < TUNED_BYTES_MIN ? min_u64(4 * bytes, TUNED_BYTES_MIN) : bytes;
+    const uint64_t bytes = min_u64(min_u64((uint64_t)4 * conn->receive_bytes, GROWN_BYTES_MAX), unused / UNUSED_PART);
 
-    if (min_u64(wanted, allowance) != bytes) {
-        socket_set_receive_bytes(conn_fd(conn), (unsigned)min_u64(wanted, allowance));
+    if (bytes > conn->receive_bytes) {
+        socket_set_receive_bytes(conn_fd(conn), (unsigned)bytes);
+        set_receive_bytes(conn, socket_receive_bytes(conn_fd(conn)));
     }
-    socket_fix_receive(conn_fd(conn), wanted < TUNED_BYTES_MIN || wanted >= allowance);
-    set_receive_bytes(conn, socket_receive_bytes(conn_fd(conn)));
+    if (unused > server->socket_memory_bytes / 2) {
+        hand_over(conn, unused - server->socket_memory_bytes / 2);
+    }
 }
 
 void conn_kernel_input(struct conn *conn, size_t len)
 {
-    conn->unsized_bytes += (unsigned)len;
-    if (conn->receive_bytes != 0 && conn->unsized_bytes >= conn->receive_bytes / 4 && conn->state == CONN_OPEN) {
-        conn->unsized_bytes = 0;
-        resize(conn, max_u64(len, resp_reader_buffered(conn->reader)) >= conn->receive_bytes / 8);
+    const unsigned now_ms = (unsigned)uv_now(conn->server->config.loop);
+
+    if (conn->receive_bytes == 0 || conn->is_tuned || conn->state != CONN_OPEN) {
+        return;
+    }
+    if (now_ms - conn->burst_ms > BURST_MS) {
+        conn->burst_ms = now_ms;
+        conn->burst_bytes = 0;
+    }
+    conn->burst_bytes += (unsigned)len;
+    if (conn->burst_bytes >= conn->receive_bytes / 4) {
+        conn->burst_bytes = 0;
+        grow(conn);
     }
 }
 

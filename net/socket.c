@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -210,16 +211,42 @@ void socket_set_receive_bytes(int fd, unsigned bytes)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof(bytes)); /* it was set for the first size */
 }
 
-void socket_fix_receive(int fd, bool is_fixed)
+bool socket_fix_receive(int fd, bool is_fixed)
 {
-    (void)lock_sizes(fd, is_fixed ? RECEIVE_LOCK : 0);
+    return lock_sizes(fd, is_fixed ? RECEIVE_LOCK : 0);
+}
+
+unsigned socket_tuned_bytes_max(void)
+{
+    FILE *file = fopen("/proc/sys/net/ipv4/tcp_rmem", "re");
+    char third[16] = "";
+
+    if (file != NULL) {
+        (void)fscanf(file, "%*s %*s %15s", third);
+        (void)fclose(file);
+    }
+    return (unsigned)strtoul(third, NULL, 10);
+}
+
+static struct tcp_info info_of(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof(info);
+
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len);
+    return info;
+}
+
+unsigned socket_round_trip_us(int fd)
+{
+    return info_of(fd).tcpi_rtt;
 }
 
 bool socket_has_unsent(int fd)
 {
     int bytes = 0;
 
-    return ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0;
+    return ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0 && info_of(fd).tcpi_state != TCP_CLOSE;
 }
 
 unsigned socket_receive_bytes(int fd)

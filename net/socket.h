@@ -37,7 +37,11 @@ void socket_limit_buffers(int fd, unsigned bytes);
 void socket_limit_send(int fd, unsigned bytes);
 /* Sets the size of a connection's buffer for input, and fixes it. The kernel enlarges only one that is not fixed. */
 void socket_set_receive_bytes(int fd, unsigned bytes);
-void socket_fix_receive(int fd, bool is_fixed);
+/* False if the kernel can't do that, as before Linux 5.15. */
+bool socket_fix_receive(int fd, bool is_fixed);
+/* Returns the size up to which the kernel enlarges such buffers, or 0 if that is unknown. */
+unsigned socket_tuned_bytes_max(void);
+unsigned socket_round_trip_us(int fd);
 /* True if output of a TCP connection waits for the client to read. */
 bool socket_has_unsent(int fd);
 /* Returns the size of a connection's buffer for input. */

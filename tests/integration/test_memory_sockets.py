@@ -5,6 +5,7 @@ import contextlib
 import re
 import socket
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +21,7 @@ from test_tls import TlsClient, TlsCluster
 LIMIT = 128 * MIB
 STAT = 'printf "anon 0\\nfile 0\\nslab_reclaimable 0\\n" >/sys/fs/cgroup/memory.stat; echo 1 >/sys/fs/cgroup/memory.current'
 IN_VERSION_2 = CGROUP.format(f"{LIMIT} >/sys/fs/cgroup/memory.max; {STAT}; echo {LIMIT}")
+OLD_KERNEL = Path(__file__).resolve().parent / "without_buffer_lock.py"
 
 
 @contextlib.contextmanager
@@ -66,7 +68,7 @@ def later_connections_get_smaller_buffers_from_the_kernel() -> None:
     with small_node() as node, contextlib.ExitStack() as stack:
         windows = []
         for _ in range(3):
-            clients = [stack.enter_context(node.client()) for _ in range(400)]
+            clients = [stack.enter_context(node.client()) for _ in range(200)]
             clients[-1].call("PING")
             windows.append(window(clients[-1].socket))
         expect(0 < windows[2] < windows[0] < 32768, "the windows are %r", windows)
@@ -74,15 +76,38 @@ def later_connections_get_smaller_buffers_from_the_kernel() -> None:
         expect(window(clients[-1].socket) > 32768, "after an upload the window is %d", window(clients[-1].socket))
 
 
-@test
-def few_idle_clients_go_when_their_buffers_no_longer_fit() -> None:
+def connect_until_evicted(kernel_bytes: int) -> tuple[int, int]:
+    """Returns how many idle connections a full node has kept, and how many were made."""
     with small_node("--maxmemory-policy", "allkeys-random") as node, contextlib.ExitStack() as stack:
         fill(node, [""])
+        charge(node, kernel_bytes)
+        first = stack.enter_context(node.client())
         links: list[socket.socket] = []
-        while node.info("stats")["evicted_clients"] == "0":
+        while b"evicted_clients:0" in first.call("INFO", "stats"):
             links += [stack.enter_context(socket.create_connection((HOST, node.port))) for _ in range(50)]
-        expect(sum(map(is_connected, links)) > len(links) * 0.9 > 2400, "%d of %d are connected",
-               sum(map(is_connected, links)), len(links))
+        return sum(map(is_connected, links)), len(links)
+
+
+@test
+def few_idle_clients_go_when_their_buffers_no_longer_fit() -> None:
+    n_kept, n_made = connect_until_evicted(1)
+    expect(n_kept > n_made * 0.9 > 2400, "%d of %d are connected", n_kept, n_made)
+
+
+@test
+def output_in_the_kernel_leaves_room_for_fewer_connections() -> None:
+    """Closed connections may have left it there, and the input of the open ones comes on top."""
+    n_alone, n_beside = (connect_until_evicted(kernel_bytes)[0] for kernel_bytes in (1, LIMIT // 6))
+    expect(n_beside < n_alone * 0.85, "the node keeps %d connections, and %d beside the output", n_alone, n_beside)
+
+
+@test
+def a_stream_of_small_segments_makes_its_buffer_grow() -> None:
+    with small_node() as node, node.client() as client:
+        client.call("PING")
+        first = window(client.socket)
+        wait_for(lambda: [client.call("EXISTS", b"k" * 1000) for _ in range(100)] and window(client.socket) > 4 * first,
+                 what="a larger window")
 
 
 @test
@@ -126,11 +151,29 @@ def a_closed_connection_has_time_to_send_its_output_and_is_then_reset() -> None:
 
         node.call("SET", "value", b"v" * 12000)
         charge(node, LIMIT // 6)
-        slow, stalled = (wait_for(quit_unread, what="a connection to linger") for _ in range(2))
+        slow, stalled, gone = (wait_for(quit_unread, what="a connection to linger") for _ in range(3))
+        gone.shutdown(socket.SHUT_WR)
         wait_for(lambda: not (line := lingering(slow)) or int(line[1]) >= 3, what="the client to be idle")
         with slow.makefile("rb") as replies:
             expect(replies.read().endswith(b"v\r\n+OK\r\n"), "a client that reads late has lost replies")
+        address = b"addr=%s:%d " % (HOST.encode(), gone.getsockname()[1])
+        gone.close()
+        wait_for(lambda: address not in node.call("CLIENT", "LIST"), what="the client that has gone to be closed")
+        expect(is_connected(stalled), "a client that had gone was kept until its time was up")
         wait_for(lambda: not is_connected(stalled), what="a reset")
+
+
+@test
+def a_kernel_that_cannot_fix_buffers_costs_no_connections() -> None:
+    need_real_sizes()
+    cluster = Cluster(1, flags=("--maxmemory-policy", "allkeys-random"))
+    with many_files(), limited(cluster, f"{IN_VERSION_2} {sys.executable} {OLD_KERNEL}"), contextlib.ExitStack() as stack:
+        node = cluster.nodes[0]
+        fill(node, [""])
+        for _ in range(1000):
+            stack.enter_context(node.client()).once("PING")
+        expect(min(receive_buffers(node)) > 65536, "the buffers were made smaller")
+        expect_equal(node.info("stats")["evicted_clients"], "0", "the clients that were evicted")
 
 
 @test

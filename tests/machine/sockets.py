@@ -12,7 +12,7 @@ SETUP = f"""dpkg-deb --extract lockstep.deb package
 START = (f"(ulimit -n 20000; echo $BASHPID >{CGROUP}/cgroup.procs;"
          " exec package/usr/bin/lockstepd --id 1 --dir data --unixsocket $PWD/socket"
          " --election-timeout-ms 5000 >>node.log 2>&1) & echo $!")
-CROWDS = [(kind, n) for n in (30, 300, 2000) for kind in ("get", "subscribe", "send", "block")]
+CROWDS = [("mixed", 2600)] + [(kind, n) for n in (30, 300, 2000) for kind in ("get", "subscribe", "send", "block")]
 CROWDS += [("grown", 500), ("unix", 600), ("quit", 3000), ("block", 6000)]
 
 

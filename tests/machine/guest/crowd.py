@@ -9,6 +9,7 @@ The kinds of clients:
     subscribe  get many messages, and read nothing
     send       send large values as fast as they can
     block      send large values after a command that blocks
+    mixed      as `block`, after a few hundred of the kind `quit`
     grown      as `block`, after a large request of each has made its buffer grow
 The node, whose process is PID, hangs while they begin. Afterwards it must still serve a client that was there first.
 """
@@ -38,7 +39,7 @@ KINDS = {"get": (encode(b"GET", b"0") * 100, b""),
          "subscribe": (encode(b"SUBSCRIBE", b"news"), b""),
          "send": (b"", STREAM),
          "block": (encode(b"BLPOP", b"nothing", b"0"), STREAM)}
-KINDS["grown"] = KINDS["block"]
+KINDS["grown"] = KINDS["mixed"] = KINDS["block"]
 
 
 def connect(is_unix: bool) -> socket.socket:
@@ -72,6 +73,9 @@ def main(pid: int, kind: str, n_clients: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (20000, 20000))
     with contextlib.ExitStack() as stack:
         modest = stack.enter_context(socket.create_connection(("127.0.0.1", PORT), timeout=120))
+        for _ in range(560 if kind == "mixed" else 0):
+            stack.enter_context(connect(False)).sendall(KINDS["quit"][0])
+            call(modest, b"PING")
         sent = {stack.enter_context(connect(kind == "unix")): 0 for _ in range(n_clients)}
         for link in sent if kind == "grown" else ():
             with contextlib.suppress(OSError):

@@ -465,9 +465,9 @@ static uint64_t clients_left_beside_input(const struct node_memory *m)
     if (stats.receive_bytes == 0 || m->account.fatal_bytes == 0) {
         return UINT64_MAX;
     }
-    const uint64_t each = SOCKET_BYTES_MIN + (uint64_t)getpagesize(); /* a buffer may be charged a page too much */
-    const uint64_t input = max_u64(stats.receive_bytes + stats.sockets * each, m->kernel_bytes);
-    const uint64_t others = saturating_sub(used_without_clients(m), m->kernel_bytes);
+    /* A buffer may be charged a page too much. What the kernel holds now may all be output, so it counts as well. */
+    const uint64_t input = stats.receive_bytes + stats.sockets * (SOCKET_BYTES_MIN + (uint64_t)getpagesize());
+    const uint64_t others = saturating_sub(used_without_clients(m), stats.sockets * SOCKET_BYTES_MIN);
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
     const uint64_t idle = min_u64(stats.sockets * IDLE_CLIENT_BYTES, stats.memory);
     const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + input));
