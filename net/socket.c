@@ -228,25 +228,32 @@ unsigned socket_tuned_bytes_max(void)
     return (unsigned)strtoul(third, NULL, 10);
 }
 
-static struct tcp_info info_of(int fd)
-{
-    struct tcp_info info = {0};
-    socklen_t len = sizeof(info);
+/* The beginning of the kernel's struct tcp_info, which is longer than that of the C library. */
+struct tcp_facts {
+    uint8_t state, others[147];
+    uint32_t least_round_trip_us;
+};
 
-    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len);
-    return info;
+static struct tcp_facts facts_of(int fd)
+{
+    struct tcp_facts facts = {0};
+    socklen_t len = sizeof(facts);
+
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &facts, &len);
+    return facts;
 }
 
+/* The average would include the client's delayed acknowledgements. */
 unsigned socket_round_trip_us(int fd)
 {
-    return info_of(fd).tcpi_rtt;
+    return facts_of(fd).least_round_trip_us;
 }
 
 bool socket_has_unsent(int fd)
 {
     int bytes = 0;
 
-    return ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0 && info_of(fd).tcpi_state != TCP_CLOSE;
+    return ioctl(fd, SIOCOUTQNSD, &bytes) == 0 && bytes > 0 && facts_of(fd).state != TCP_CLOSE;
 }
 
 unsigned socket_receive_bytes(int fd)
