@@ -19,11 +19,11 @@
 #define BUFFER_BYTES_MIN 4096u
 /* A connection's buffer may grow to this part of what all have left unused. */
 #define UNUSED_PART 32u
-#define GROWN_BYTES_MAX ((uint64_t)2 * SOCKET_USUAL_BYTES)
 /* A buffer grows if a quarter of its size arrives within this time. */
 #define BURST_MS 50u
-/* A client with such a round trip may need more than GROWN_BYTES_MAX. */
+/* A client with a shorter round trip needs no larger buffer. */
 #define FAR_US 2000u
+#define NEAR_BYTES_MAX ((uint64_t)2 * SOCKET_USUAL_BYTES)
 #define UNREPORTED_BYTES_MAX (128u * 1024)
 #define PROBE_INTERVAL_NS ((uint64_t)10 * 1000 * 1000)
 
@@ -82,10 +82,8 @@ void conn_kernel_begin(struct conn *conn, int fd)
  * size from then on. The kernel does not enlarge one that is much smaller than usual. */
 static void hand_over(struct conn *conn, uint64_t spare_bytes)
 {
-    if (conn->receive_bytes < SOCKET_USUAL_BYTES || socket_round_trip_us(conn_fd(conn)) < FAR_US) {
-        return;
-    }
-    const unsigned most = socket_tuned_bytes_max();
+    const unsigned most = conn->receive_bytes >= SOCKET_USUAL_BYTES ? socket_tuned_bytes_max() : 0;
+
     if (most > conn->receive_bytes && most <= spare_bytes) {
         conn->is_tuned = socket_fix_receive(conn_fd(conn), false);
         set_receive_bytes(conn, most);
@@ -96,13 +94,15 @@ static void grow(struct conn *conn)
 {
     const struct server *server = conn->server;
     const uint64_t unused = saturating_sub(server->socket_memory_bytes, server->stats.receive_bytes);
-    const uint64_t bytes = min_u64(min_u64((uint64_t)4 * conn->receive_bytes, GROWN_BYTES_MAX), unused / UNUSED_PART);
+    const bool is_far = socket_round_trip_us(conn_fd(conn)) >= FAR_US;
+    const uint64_t most = min_u64(unused / UNUSED_PART, is_far ? INT32_MAX : NEAR_BYTES_MAX);
+    const uint64_t bytes = min_u64((uint64_t)4 * conn->receive_bytes, most);
 
     if (bytes > conn->receive_bytes) {
         socket_set_receive_bytes(conn_fd(conn), (unsigned)bytes);
         set_receive_bytes(conn, socket_receive_bytes(conn_fd(conn)));
     }
-    if (unused > server->socket_memory_bytes / 2) {
+    if (is_far && unused > server->socket_memory_bytes / 2) {
         hand_over(conn, unused - server->socket_memory_bytes / 2);
     }
 }
