@@ -49,6 +49,9 @@ struct server {
     uint64_t socket_used_bytes;   /* the same */
     uint64_t reported_bytes;      /* the traffic that checkpoints have reported */
     uint64_t probe_due_ns;        /* server_probe_sockets does nothing before this time */
+    uint64_t probed_bytes;        /* its last result */
+    uint64_t grown_bytes;         /* the sum over the connections */
+    uint64_t unix_bytes;          /* the part of stats.promised_bytes that is for Unix sockets */
     struct list intake;           /* connections with large input, the oldest first */
     uint64_t promised;            /* bytes granted to those connections that have not arrived yet */
     struct list handshaking;      /* connections in the TLS handshake */
@@ -101,10 +104,11 @@ struct conn {
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */
     bool resumed;         /* conn_resume was called from inside the request callback */
     const char *why;
-    size_t counted;         /* its bytes in server.stats.memory, where shared bytes count only once */
-    size_t kernel_bytes;    /* its socket's buffers at the last server_probe_sockets; no part of `counted` */
-    unsigned receive_bytes; /* its part of server_stats.receive_bytes */
-    unsigned burst_bytes;   /* input since burst_ms */
+    size_t counted;        /* its bytes in server.stats.memory, where shared bytes count only once */
+    size_t kernel_bytes;   /* its socket's buffers at the last server_probe_sockets; no part of `counted` */
+    unsigned buffer_bytes; /* the size of its buffer for input, or what a Unix socket may hold of output */
+    unsigned grown_bytes;  /* what buffer_bytes has gained since the beginning */
+    unsigned burst_bytes;  /* input since burst_ms */
     unsigned burst_ms;
     bool is_tuned; /* the kernel chooses the size of its buffer */
     uint64_t id, created_ms;

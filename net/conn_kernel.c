@@ -10,6 +10,8 @@
  * while the kernel holds too much, such connections linger, and are then reset. */
 #include "net/conn.h"
 
+#include <unistd.h>
+
 #include "base/number.h"
 
 /* A connection begins with 1/(SHARES * (n + EARLY_SOCKETS)) of the memory if there are n others. Those in a listener's
@@ -17,8 +19,11 @@
 #define SHARES 8u
 #define EARLY_SOCKETS 128u
 #define BUFFER_BYTES_MIN 4096u
-/* A connection's buffer may grow to this part of what all have left unused. */
-#define UNUSED_PART 32u
+/* Buffers together may grow by this part of the memory for sockets. Each may take a part of what the others have left.
+ */
+#define GROWTH_PART 2u
+#define NEAR_PART 32u
+#define FAR_PART 8u
 /* A buffer grows if a quarter of its size arrives within this time. */
 #define BURST_MS 50u
 /* A client with a shorter round trip needs no larger buffer. */
@@ -51,16 +56,31 @@ void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_b
 
 /* --- Input ------------------------------------------------------------------------------------------------------ */
 
-static void set_receive_bytes(struct conn *conn, unsigned bytes)
+static bool is_unix(const struct conn *conn)
 {
-    conn->server->stats.receive_bytes += (uint64_t)bytes - conn->receive_bytes;
-    conn->receive_bytes = bytes;
+    return conn->tcp.type == UV_NAMED_PIPE;
+}
+
+/* A buffer may be charged a page too much. */
+static uint64_t charge_of(const struct conn *conn)
+{
+    return conn->buffer_bytes + (conn->buffer_bytes != 0 && !is_unix(conn) ? (uint64_t)getpagesize() : 0);
+}
+
+static void set_buffer_bytes(struct conn *conn, unsigned bytes)
+{
+    const uint64_t before = charge_of(conn);
+
+    conn->buffer_bytes = bytes;
+    conn->server->stats.promised_bytes += charge_of(conn) - before;
+    conn->server->unix_bytes += is_unix(conn) ? charge_of(conn) - before : 0;
 }
 
 /* The output of a Unix socket waits in the client's queue, where not even a reset frees it. */
 bool conn_kernel_refuses(const struct server *server, const struct server_port *port)
 {
-    return listener_is_unix(&port->listener) && server->socket_used_bytes > 2 * server->socket_memory_bytes;
+    return listener_is_unix(&port->listener) &&
+           server->socket_used_bytes + server->unix_bytes > 2 * server->socket_memory_bytes;
 }
 
 void conn_kernel_begin(struct conn *conn, int fd)
@@ -70,40 +90,51 @@ void conn_kernel_begin(struct conn *conn, int fd)
     if (server->socket_memory_bytes == 0) {
         return;
     }
-    if (conn->tcp.type == UV_NAMED_PIPE) {
+    if (is_unix(conn)) {
         socket_limit_send(fd, first_bytes(server));
+        /* The last write may go beyond the size. */
+        set_buffer_bytes(conn, 2 * (unsigned)min_u64(first_bytes(server), SOCKET_USUAL_BYTES));
     } else if (socket_fix_receive(fd, true)) {
-        set_receive_bytes(conn, socket_receive_bytes(fd));
+        set_buffer_bytes(conn, socket_receive_bytes(fd));
     }
     size_ports(server);
+}
+
+static void count_growth(struct conn *conn, unsigned bytes)
+{
+    const unsigned more = (unsigned)saturating_sub(bytes, conn->buffer_bytes);
+
+    conn->grown_bytes += more;
+    conn->server->grown_bytes += more;
+    set_buffer_bytes(conn, bytes);
 }
 
 /* Only the kernel can make a buffer very large, and then it can't be stopped. So the buffer counts with the largest
  * size from then on. The kernel does not enlarge one that is much smaller than usual. */
 static void hand_over(struct conn *conn, uint64_t spare_bytes)
 {
-    const unsigned most = conn->receive_bytes >= SOCKET_USUAL_BYTES ? socket_tuned_bytes_max() : 0;
+    const unsigned most = conn->buffer_bytes >= SOCKET_USUAL_BYTES ? socket_tuned_bytes_max() : 0;
 
-    if (most > conn->receive_bytes && most <= spare_bytes) {
+    if (most > conn->buffer_bytes && most <= spare_bytes) {
         conn->is_tuned = socket_fix_receive(conn_fd(conn), false);
-        set_receive_bytes(conn, most);
+        count_growth(conn, most);
     }
 }
 
 static void grow(struct conn *conn)
 {
-    const struct server *server = conn->server;
-    const uint64_t unused = saturating_sub(server->socket_memory_bytes, server->stats.receive_bytes);
+    const uint64_t pool = conn->server->socket_memory_bytes / GROWTH_PART;
+    const uint64_t unused = saturating_sub(pool, conn->server->grown_bytes);
     const bool is_far = socket_round_trip_us(conn_fd(conn)) >= FAR_US;
-    const uint64_t most = min_u64(unused / UNUSED_PART, is_far ? INT32_MAX : NEAR_BYTES_MAX);
-    const uint64_t bytes = min_u64((uint64_t)4 * conn->receive_bytes, most);
+    const uint64_t most = is_far ? min_u64(unused / FAR_PART, INT32_MAX) : min_u64(unused / NEAR_PART, NEAR_BYTES_MAX);
+    const uint64_t bytes = min_u64((uint64_t)4 * conn->buffer_bytes, most);
 
-    if (bytes > conn->receive_bytes) {
+    if (bytes > conn->buffer_bytes) {
         socket_set_receive_bytes(conn_fd(conn), (unsigned)bytes);
-        set_receive_bytes(conn, socket_receive_bytes(conn_fd(conn)));
+        count_growth(conn, socket_receive_bytes(conn_fd(conn)));
     }
-    if (is_far && unused > server->socket_memory_bytes / 2) {
-        hand_over(conn, unused - server->socket_memory_bytes / 2);
+    if (is_far && unused > pool / 2) {
+        hand_over(conn, unused - pool / 2);
     }
 }
 
@@ -111,7 +142,7 @@ void conn_kernel_input(struct conn *conn, size_t len)
 {
     const unsigned now_ms = (unsigned)uv_now(conn->server->config.loop);
 
-    if (conn->receive_bytes == 0 || conn->is_tuned || conn->state != CONN_OPEN) {
+    if (conn->buffer_bytes == 0 || conn->is_tuned || is_unix(conn) || conn->state != CONN_OPEN) {
         return;
     }
     if (now_ms - conn->burst_ms > BURST_MS) {
@@ -119,7 +150,7 @@ void conn_kernel_input(struct conn *conn, size_t len)
         conn->burst_bytes = 0;
     }
     conn->burst_bytes += (unsigned)len;
-    if (conn->burst_bytes >= conn->receive_bytes / 4) {
+    if (conn->burst_bytes >= conn->buffer_bytes / 4) {
         conn->burst_bytes = 0;
         grow(conn);
     }
@@ -137,16 +168,21 @@ void conn_kernel_report(struct server *server)
     }
 }
 
-void server_probe_sockets(struct server *server)
+uint64_t server_probe_sockets(struct server *server)
 {
     if (server->socket_memory_bytes == 0 || uv_hrtime() < server->probe_due_ns) {
-        return;
+        return server->probed_bytes;
     }
+    server->probed_bytes = 0;
     for (struct list *l = server->conns.next; l != &server->conns; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct conn, all);
-        conn->kernel_bytes = conn->state != CONN_CLOSING ? socket_buffered(conn_fd(conn)) : 0;
+        const struct socket_queues held =
+            conn->state != CONN_CLOSING ? socket_buffered(conn_fd(conn)) : (struct socket_queues){0};
+        conn->kernel_bytes = held.input + held.output;
+        server->probed_bytes += min_u64(is_unix(conn) ? held.output : held.input, charge_of(conn));
     }
     server->probe_due_ns = uv_hrtime() + PROBE_INTERVAL_NS;
+    return server->probed_bytes;
 }
 
 /* --- The end ---------------------------------------------------------------------------------------------------- */
@@ -164,8 +200,9 @@ void conn_kernel_end(struct conn *conn)
     if (conn_kernel_would_keep(conn)) {
         socket_reset(conn_fd(conn));
     }
-    conn->kernel_bytes = 0;
-    set_receive_bytes(conn, 0);
+    conn->server->grown_bytes -= conn->grown_bytes;
+    conn->kernel_bytes = conn->grown_bytes = 0;
+    set_buffer_bytes(conn, 0);
 }
 
 void conn_abort(struct conn *conn, const char *why)

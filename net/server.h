@@ -141,8 +141,8 @@ void server_set_memory_max(struct server *server, uint64_t bytes);
  * that take about `bytes` together. 0 ends that. `used_bytes` is what the kernel holds now. */
 void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes);
 /* With server_limit_sockets, this makes conn_counted include what the kernel holds now. Call it before choosing which
- * connections to close. */
-void server_probe_sockets(struct server *server);
+ * connections to close. Returns how much of server_stats.promised_bytes the kernel holds. */
+uint64_t server_probe_sockets(struct server *server);
 /* Calls `crowded` if the connections exceed memory_bytes_max. Otherwise it is called only when one of them grows. */
 void server_check_memory(struct server *server);
 /* Frees the output of connections that are closing, and has the next server_release_departing end them all. */
@@ -156,10 +156,12 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
-    uint64_t sockets;       /* like `current`, with the connections that are reserved or still closing */
-    uint64_t receive_bytes; /* with server_limit_sockets: the input that the kernel may buffer for them */
-    uint64_t memory;        /* the bytes that all connections use */
-    uint64_t waiting;       /* connections that are not read for lack of memory */
+    uint64_t sockets; /* like `current`, with the connections that are reserved or still closing */
+    /* With server_limit_sockets: what the kernel may come to hold for them, and the server could not prevent or undo.
+     */
+    uint64_t promised_bytes;
+    uint64_t memory;                          /* the bytes that all connections use */
+    uint64_t waiting;                         /* connections that are not read for lack of memory */
     uint64_t threaded_reads, threaded_writes; /* the reads and writes that I/O threads have made */
     uint64_t threads_active;                  /* I/O threads that currently get connections */
 };

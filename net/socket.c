@@ -265,14 +265,15 @@ unsigned socket_receive_bytes(int fd)
     return bytes;
 }
 
-size_t socket_buffered(int fd)
+struct socket_queues socket_buffered(int fd)
 {
     uint32_t memory[SK_MEMINFO_VARS] = {0};
     socklen_t len = sizeof(memory);
 
     (void)getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &len);
     const uint32_t queued = memory[SK_MEMINFO_WMEM_QUEUED], sent = memory[SK_MEMINFO_WMEM_ALLOC];
-    return (size_t)memory[SK_MEMINFO_RMEM_ALLOC] + (queued > sent ? queued : sent); /* Unix sockets queue nothing */
+    /* Unix sockets queue nothing. */
+    return (struct socket_queues){.input = memory[SK_MEMINFO_RMEM_ALLOC], .output = queued > sent ? queued : sent};
 }
 
 void socket_reset(int fd)

@@ -12,6 +12,10 @@
 /* About the size with which Linux starts a buffer. */
 #define SOCKET_USUAL_BYTES (128u * 1024)
 
+struct socket_queues {
+    size_t input, output;
+};
+
 /* Gives a non-blocking socket that listens on one numeric address. Or returns a libuv error, which is negative; then
  * *error, a static text, says what to do. */
 int socket_listen(const char *host, unsigned port, int backlog, const char **error);
@@ -47,7 +51,7 @@ bool socket_has_unsent(int fd);
 /* Returns the size of a connection's buffer for input. */
 unsigned socket_receive_bytes(int fd);
 /* Returns the memory of a connection's buffers in the kernel. */
-size_t socket_buffered(int fd);
+struct socket_queues socket_buffered(int fd);
 /* Resets a TCP connection, which frees its buffers at once, or else when it is closed. The descriptor stays open. */
 void socket_reset(int fd);
 /* Both write "1.2.3.4:80" or "[::1]:80", as Redis does, or "?:0" if the address is unknown. */

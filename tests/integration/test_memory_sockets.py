@@ -193,6 +193,34 @@ def the_unix_socket_refuses_clients_while_the_kernel_holds_too_much() -> None:
 
 
 @test
+def the_unix_socket_takes_no_more_clients_than_could_all_stall() -> None:
+    with (tempfile.TemporaryDirectory() as folder, small_node("--unixsocket", folder + "/socket") as node,
+          contextlib.ExitStack() as stack):
+        replies: list[bytes] = []
+        while len(replies) < 6000 and replies[-1:] in ([], [b"+PONG\r\n"]):
+            link = stack.enter_context(socket.socket(socket.AF_UNIX))
+            link.connect(folder + "/socket")
+            with contextlib.suppress(BrokenPipeError):
+                link.sendall(Client.encode("PING"))
+            replies.append(link.recv(100))
+        expect(b"max number of clients" in replies[-1] and len(replies) > 2500, "reply %d is %r", len(replies), replies[-1])
+        expect_equal(node.call("PING"), "PONG", "the reply at the TCP port")
+
+
+@test
+def idle_sentinel_clients_leave_room_for_the_input_of_others() -> None:
+    (port,) = free_ports(1)
+    with (small_node("--sentinel-port", str(port), "--maxmemory-policy", "allkeys-random") as node,
+          contextlib.ExitStack() as stack):
+        watchers = [stack.enter_context(Client(port)) for _ in range(3500)]
+        expect_equal({watcher.call("PING") for watcher in watchers}, {"PONG"}, "the replies of an empty node")
+        fill(node, [""])
+        clients = [stack.enter_context(node.client()) for _ in range(500)]
+        wait_for(lambda: sum(is_connected(watcher.socket) for watcher in watchers) < 2800, what="the newest to go")
+        expect_equal({client.call("PING") for client in [*clients, watchers[0]]}, {"PONG"}, "the replies to the others")
+
+
+@test
 def clients_whose_replies_fill_the_kernel_go_before_idle_ones() -> None:
     with small_node() as node, contextlib.ExitStack() as stack:
         node.call("SET", "value", b"v" * 12000)

@@ -71,9 +71,10 @@ void conn_abort(struct conn *conn, const char *why)
 {
     conn_close(conn, why);
 }
-void server_probe_sockets(struct server *server)
+uint64_t server_probe_sockets(struct server *server)
 {
     (void)server;
+    return 0;
 }
 bool conn_is_closing(const struct conn *conn)
 {

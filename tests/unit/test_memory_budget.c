@@ -76,7 +76,7 @@ START_TEST(version_2_charges_the_kernels_memory_and_version_1_is_estimated)
     write_file("/sys/fs/cgroup/pod/memory.stat",
                "anon 50000000\nfile 7000000\nsock 1\nfile_mapped 9\nslab_reclaimable 3000000\n");
     (void)machine_memory_refresh(&budget, root);
-    ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 30000000);
+    ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 30000000 + 10 * 1024);
     write_file("/sys/fs/cgroup/pod/memory.stat", "anon 50000000\n");
     ck_assert_uint_eq(machine_memory_of_kernel(&budget, 10), 40960);
 }

@@ -148,7 +148,9 @@ struct config {
     uint64_t maxmemory_clients_safe;                 /* set by node_start, 0 before */
     uint64_t maxmemory_clients_most;                 /* clients above this would end the node; 0: unknown */
     uint64_t socket_memory_bytes, socket_used_bytes; /* for server_limit_sockets; set by the node */
-    uint64_t maxmemory_clients_exempt;               /* above this, CLIENT NO-EVICT spares nobody; 0: it always does */
+    uint64_t socket_lacking_bytes; /* what the node lacks for idle connections, their input and a margin */
+    uint64_t sentinel_sockets, sentinel_promised_bytes; /* the port's server_stats; set by it */
+    uint64_t maxmemory_clients_exempt; /* above this, CLIENT NO-EVICT spares nobody; 0: it always does */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
     bool feed;          /* record changes for XREAD of __feed__ */

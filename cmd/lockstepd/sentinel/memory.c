@@ -36,20 +36,47 @@ size_t sentinel_client_bytes(const void *client)
 
 void sentinel_limit_memory(const struct sentinel *s)
 {
-    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats_of(s).current * ordinary_bytes(s));
+    const struct server_stats stats = stats_of(s);
+
+    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ordinary_bytes(s));
     server_limit_sockets(s->server, s->config->socket_memory_bytes / 4, s->config->socket_used_bytes / 4);
+    node_config(s->node)->sentinel_sockets = stats.sockets;
+    node_config(s->node)->sentinel_promised_bytes = stats.promised_bytes;
+}
+
+static uint64_t taken_bytes(const struct sentinel *s)
+{
+    return stats_of(s).memory + stats_of(s).promised_bytes;
 }
 
 bool sentinel_is_full(const struct sentinel *s)
 {
-    return account_free(s->config->account) == 0 && stats_of(s).memory > s->config->memory_bytes / MEMORY_PART;
+    return (account_free(s->config->account) == 0 || s->config->socket_lacking_bytes != 0) &&
+           taken_bytes(s) > s->config->memory_bytes / MEMORY_PART;
+}
+
+/* Idle clients must not take the room that the input of the node's other clients needs. */
+static void close_newest(const struct sentinel *s)
+{
+    const uint64_t aim =
+        max_u64(saturating_sub(taken_bytes(s), s->config->socket_lacking_bytes), s->config->memory_bytes / MEMORY_PART);
+
+    if (taken_bytes(s) <= aim) {
+        return;
+    }
+    node_log(s->node, 1, "the node has no memory left for all clients of sentinel-port: disconnecting the newest");
+    for (struct list *l = s->clients.prev; l != &s->clients && taken_bytes(s) > aim; l = l->prev) {
+        conn_abort(LIST_OWNER(l, struct sentinel_client, link)->conn, "out of memory");
+    }
+    node_config(s->node)->socket_lacking_bytes = 0; /* until the next measurement */
+    sentinel_limit_memory(s);
 }
 
 static void close_from(const struct sentinel *s, uint64_t bytes)
 {
     unsigned n = 0;
 
-    server_probe_sockets(s->server);
+    (void)server_probe_sockets(s->server);
     for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct sentinel_client, link)->conn;
         if (conn_counted(conn) >= bytes) {
@@ -75,6 +102,7 @@ void sentinel_give_way(const struct sentinel *s)
     if (account_free(s->config->account) == 0) {
         close_from(s, ordinary_bytes(s) + REPLY_BYTES);
     }
+    close_newest(s);
 }
 
 void sentinel_checkpoint(void *sentinel, uint64_t transferred_bytes)

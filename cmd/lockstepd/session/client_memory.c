@@ -94,7 +94,7 @@ void client_memory_evict(void *ctx)
 {
     struct sessions *owner = ctx;
 
-    server_probe_sockets(node_server(owner->node));
+    (void)server_probe_sockets(node_server(owner->node));
     evict_above(owner, config_maxmemory_clients(owner->config), false);
     if (owner->config->maxmemory_clients_exempt != 0) {
         evict_above(owner, owner->config->maxmemory_clients_exempt, true);

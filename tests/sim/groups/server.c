@@ -55,9 +55,10 @@ void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_b
     (void)server, (void)bytes, (void)used_bytes;
 }
 
-void server_probe_sockets(struct server *server)
+uint64_t server_probe_sockets(struct server *server)
 {
     (void)server;
+    return 0;
 }
 
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,

@@ -1,7 +1,5 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
-#include <unistd.h>
-
 #include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
@@ -73,6 +71,8 @@ static struct server_stats client_stats(const struct node_memory *m)
     if (node_server(m->node) != NULL) {
         server_stats(node_server(m->node), &stats);
     }
+    stats.sockets += node_config(m->node)->sentinel_sockets;
+    stats.promised_bytes += node_config(m->node)->sentinel_promised_bytes;
     return stats;
 }
 
@@ -125,10 +125,20 @@ static uint64_t work_bytes(const struct node_memory *m)
     return bytes;
 }
 
+/* Traffic must be slowed before it takes what the kernel's buffers may need, or clients would be evicted for it. */
+static uint64_t account_limit(const struct node_memory *m)
+{
+    const uint64_t limit = memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes);
+    const uint64_t promised = m->account.fatal_bytes != 0 ? client_stats(m).promised_bytes : 0;
+    const uint64_t beside = saturating_sub(traffic_ceiling(&m->account), promised + m->budget.bytes / 32);
+
+    return promised != 0 ? min_u64(limit, max_u64(beside, saturating_sub(limit, m->budget.bytes / 8))) : limit;
+}
+
 /* Idle memory raises the account's limit. If work counted as idle, each large request would make room for the next. */
 static void tick_account(struct node_memory *m, uint64_t work)
 {
-    account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
+    account_tick(&m->account, account_limit(m), m->held_bytes);
     if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes + m->kernel_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
@@ -461,17 +471,22 @@ static uint64_t clients_left(const struct node_memory *m)
 static uint64_t clients_left_beside_input(const struct node_memory *m)
 {
     const struct server_stats stats = client_stats(m);
+    struct config *c = node_config(m->node);
 
-    if (stats.receive_bytes == 0 || m->account.fatal_bytes == 0) {
+    c->socket_lacking_bytes = 0;
+    if (stats.promised_bytes == 0 || m->account.fatal_bytes == 0) {
         return UINT64_MAX;
     }
-    /* A buffer may be charged a page too much. What the kernel holds now may all be output, so it counts as well. */
-    const uint64_t input = stats.receive_bytes + stats.sockets * (SOCKET_BYTES_MIN + (uint64_t)getpagesize());
-    const uint64_t others = saturating_sub(used_without_clients(m), stats.sockets * SOCKET_BYTES_MIN);
+    const uint64_t input = stats.promised_bytes + stats.sockets * SOCKET_BYTES_MIN;
+    const uint64_t idle = min_u64(stats.current * IDLE_CLIENT_BYTES, stats.memory);
+    uint64_t others = saturating_sub(used_without_clients(m), stats.sockets * SOCKET_BYTES_MIN);
+    if (others + input + stats.memory > traffic_ceiling(&m->account)) { /* what has arrived must not count twice */
+        others = saturating_sub(others, min_u64(server_probe_sockets(node_server(m->node)), m->kernel_bytes));
+    }
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
-    const uint64_t idle = min_u64(stats.sockets * IDLE_CLIENT_BYTES, stats.memory);
     const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + input));
 
+    c->socket_lacking_bytes = saturating_sub(input + idle + m->budget.bytes / 32, left);
     return max_u64(max_u64(saturating_sub(left, input), min_u64(part, idle)), CLIENTS_BYTES_MIN);
 }
 
