@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
+
 static void config_default(struct server_config *config)
 {
     if (config->clients_max == 0) {
@@ -119,8 +121,11 @@ struct server *server_new(const struct server_config *config)
 
 static void connection_cb(struct listener *listener, int fd)
 {
-    conn_accept(listener->data, LIST_OWNER(listener, struct server_port, listener), fd);
-    server_checkpoint(listener->data, 0);
+    struct server *server = listener->data;
+    const uint64_t before = server->stats.promised_bytes;
+
+    conn_accept(server, LIST_OWNER(listener, struct server_port, listener), fd);
+    server_checkpoint(server, saturating_sub(server->stats.promised_bytes, before));
 }
 
 static void paused_cb(struct listener *listener, const char *why)

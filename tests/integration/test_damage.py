@@ -360,7 +360,8 @@ def one_group_whose_repair_is_stuck_is_recovered_alone() -> None:
         asia.start()
         steps = wait_warning(eu, "entries-lost")["steps"]
         expect(steps[0]["command"].startswith("lockstep region recover --home us "), "%r", steps)
-        expect("the home of us is us" in region(cluster, "recover", "--home", "us", "--yes"), "the group is not recovered")
+        told = region(cluster, "recover", "--home", "us", "--yes")
+        expect("the home of us is us" in told, "the group is not recovered: %s", told)
         for name in ("eu", "us"):
             values = [f"{name}-{i:06}-".encode() for i in range(20)]
             expect_equal([us.call("GET", f"{name}:{i}") for i in range(20)], values, "values")

@@ -216,7 +216,7 @@ def idle_sentinel_clients_leave_room_for_the_input_of_others() -> None:
         expect_equal({watcher.call("PING") for watcher in watchers}, {"PONG"}, "the replies of an empty node")
         fill(node, [""])
         clients = [stack.enter_context(node.client()) for _ in range(500)]
-        wait_for(lambda: sum(is_connected(watcher.socket) for watcher in watchers) < 2800, what="the newest to go")
+        wait_for(lambda: sum(is_connected(watcher.socket) for watcher in watchers) < 3300, what="the newest to go")
         expect_equal({client.call("PING") for client in [*clients, watchers[0]]}, {"PONG"}, "the replies to the others")
 
 

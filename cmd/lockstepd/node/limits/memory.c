@@ -484,10 +484,12 @@ static uint64_t clients_left_beside_input(const struct node_memory *m)
         others = saturating_sub(others, min_u64(server_probe_sockets(node_server(m->node)), m->kernel_bytes));
     }
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
-    const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + input));
+    /* The Sentinel port gives way first. */
+    const uint64_t kept = input - saturating_sub(c->sentinel_promised_bytes, m->budget.bytes / 16);
+    const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + kept));
 
     c->socket_lacking_bytes = saturating_sub(input + idle + m->budget.bytes / 32, left);
-    return max_u64(max_u64(saturating_sub(left, input), min_u64(part, idle)), CLIENTS_BYTES_MIN);
+    return max_u64(max_u64(saturating_sub(left, kept), min_u64(part, idle)), CLIENTS_BYTES_MIN);
 }
 
 static void limit_clients(void *ctx)
