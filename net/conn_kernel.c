@@ -19,8 +19,7 @@
 #define SHARES 8u
 #define EARLY_SOCKETS 128u
 #define BUFFER_BYTES_MIN 4096u
-/* Buffers together may grow by this part of the memory for sockets. Each may take a part of what the others have left.
- */
+/* All buffers may grow by this part of the memory for sockets, and each by a part of what the others have left. */
 #define GROWTH_PART 2u
 #define NEAR_PART 32u
 #define FAR_PART 8u
@@ -79,7 +78,7 @@ static void set_buffer_bytes(struct conn *conn, unsigned bytes)
 /* The output of a Unix socket waits in the client's queue, where not even a reset frees it. */
 bool conn_kernel_refuses(const struct server *server, const struct server_port *port)
 {
-    return listener_is_unix(&port->listener) &&
+    return listener_is_unix(&port->listener) && server->socket_memory_bytes != 0 &&
            server->socket_used_bytes + server->unix_bytes > 2 * server->socket_memory_bytes;
 }
 

@@ -157,8 +157,7 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
     uint64_t sockets; /* like `current`, with the connections that are reserved or still closing */
-    /* With server_limit_sockets: what the kernel may come to hold for them, and the server could not prevent or undo.
-     */
+    /* With server_limit_sockets: what the kernel may come to hold for them, whatever the server does. */
     uint64_t promised_bytes;
     uint64_t memory;                          /* the bytes that all connections use */
     uint64_t waiting;                         /* connections that are not read for lack of memory */

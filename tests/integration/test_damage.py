@@ -35,8 +35,11 @@ def status(node: Node, *words: object, code: int) -> str:
 
 
 def wait_healthy(node: Node) -> dict[str, Any]:
-    wait_for(lambda: lockstep("status", "--addr", address(node)).returncode == 0, what="status to exit with 0")
-    return run_json("status", "--addr", address(node))
+    def healthy_report() -> str:
+        done = lockstep("status", "--addr", address(node), "--json")
+        return done.stdout if done.returncode == 0 else ""
+
+    return json.loads(wait_for(healthy_report, what="status to exit with 0"))
 
 
 def wait_warning(node: Node, code: str) -> dict[str, Any]:

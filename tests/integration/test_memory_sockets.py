@@ -54,6 +54,15 @@ def is_connected(link: socket.socket) -> bool:
     return link.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == b"\1"
 
 
+def greet(path: str) -> bytes:
+    """Returns the reply of the Unix socket to a new client."""
+    with socket.socket(socket.AF_UNIX) as link:
+        link.connect(path)
+        with contextlib.suppress(BrokenPipeError):
+            link.sendall(Client.encode("PING"))
+        return link.recv(100)
+
+
 def stall(stack: contextlib.ExitStack, port: int, requests: bytes) -> socket.socket:
     """Returns a connection that reads none of its replies."""
     link = stack.enter_context(socket.socket())
@@ -178,13 +187,6 @@ def a_kernel_that_cannot_fix_buffers_costs_no_connections() -> None:
 
 @test
 def the_unix_socket_refuses_clients_while_the_kernel_holds_too_much() -> None:
-    def greet(path: str) -> bytes:
-        with socket.socket(socket.AF_UNIX) as link:
-            link.connect(path)
-            with contextlib.suppress(BrokenPipeError):
-                link.sendall(Client.encode("PING"))
-            return link.recv(100)
-
     with tempfile.TemporaryDirectory() as folder, small_node("--unixsocket", folder + "/socket") as node:
         charge(node, LIMIT // 3)
         wait_for(lambda: b"max number of clients" in greet(folder + "/socket"), what="a refusal")
@@ -205,6 +207,8 @@ def the_unix_socket_takes_no_more_clients_than_could_all_stall() -> None:
             replies.append(link.recv(100))
         expect(b"max number of clients" in replies[-1] and len(replies) > 2500, "reply %d is %r", len(replies), replies[-1])
         expect_equal(node.call("PING"), "PONG", "the reply at the TCP port")
+        Path(f"/proc/{node.process.pid}/root/sys/fs/cgroup/memory.max").write_text("max\n")
+        wait_for(lambda: greet(folder + "/socket") == b"+PONG\r\n", what="a reply once the limit is lifted")
 
 
 @test

@@ -70,9 +70,9 @@ static struct server_stats client_stats(const struct node_memory *m)
 
     if (node_server(m->node) != NULL) {
         server_stats(node_server(m->node), &stats);
+        stats.sockets += node_config(m->node)->sentinel_sockets;
+        stats.promised_bytes += node_config(m->node)->sentinel_promised_bytes;
     }
-    stats.sockets += node_config(m->node)->sentinel_sockets;
-    stats.promised_bytes += node_config(m->node)->sentinel_promised_bytes;
     return stats;
 }
 
@@ -125,20 +125,10 @@ static uint64_t work_bytes(const struct node_memory *m)
     return bytes;
 }
 
-/* Traffic must be slowed before it takes what the kernel's buffers may need, or clients would be evicted for it. */
-static uint64_t account_limit(const struct node_memory *m)
-{
-    const uint64_t limit = memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes);
-    const uint64_t promised = m->account.fatal_bytes != 0 ? client_stats(m).promised_bytes : 0;
-    const uint64_t beside = saturating_sub(traffic_ceiling(&m->account), promised + m->budget.bytes / 32);
-
-    return promised != 0 ? min_u64(limit, max_u64(beside, saturating_sub(limit, m->budget.bytes / 8))) : limit;
-}
-
 /* Idle memory raises the account's limit. If work counted as idle, each large request would make room for the next. */
 static void tick_account(struct node_memory *m, uint64_t work)
 {
-    account_tick(&m->account, account_limit(m), m->held_bytes);
+    account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
     if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes + m->kernel_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
