@@ -115,7 +115,7 @@ def keys_can_be_deleted_while_a_voter_is_too_small_for_the_data() -> None:
         small.stop()
         limited(small.cluster, CGROUP.format(100 * MIB))
         small.start()
-        wait_for(lambda: int(leader.info("memory")["maxmemory"]) < 100 * MIB, what="the leader to learn of the smaller voter")
+        wait_for(lambda: int(leader.info("memory")["maxmemory"]) < 100 * MIB, what="the smaller limit")
         with leader.client(TIMEOUT_S) as client:
             wait_for(lambda: str(client.pipeline([("DEL", b"k" * (8 * MIB))])[0]).startswith("TRYAGAIN"),
                      what="the new bound")
