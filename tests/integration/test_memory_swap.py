@@ -215,8 +215,9 @@ def expect_followers_make_room(no_evict: str) -> None:
         cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -v {506 * 1024}; {wrapper}")
         leader, *followers = stack.enter_context(filled(cluster, 128, "z"))
         for follower in followers * 25:
-            stack.enter_context(follower.client()).pipeline(
-                [("CLIENT", "NO-EVICT", no_evict), ("MULTI",), *[("SET", "queued", LARGEST[:100000])] * 10])
+            client = stack.enter_context(follower.client())
+            with contextlib.suppress(ConnectionError):  # the last ones exceed what clients may have
+                client.pipeline([("CLIENT", "NO-EVICT", no_evict), ("MULTI",), *[("SET", "queued", LARGEST[:100000])] * 10])
         expect_equal(burst(leader, "z", 1, lambda _: ("SET", "large", LARGEST[:12 * MIB])), {"OK": 1}, "the reply")
         expect(any(node.info("stats")["evicted_clients"] != "0" for node in followers), "no follower had to make room")
         expect_same_content(cluster)
