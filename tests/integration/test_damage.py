@@ -240,7 +240,8 @@ def the_scrubber_finds_damage_and_running_nodes_heal() -> None:
             wait_for(lambda node=node, passes=passes: int(node.info()["scrubs"]) > passes, what="another pass")
         for told in wait_healthy(flipped)["nodes"]:
             expect(told["damage"]["files"] == 1 and told["damage"]["scrub_age_s"] is not None, "%r", told)
-        expect("oldest complete scrub: " in status(flipped, code=0), "the age of the scrub is not shown")
+        told = lockstep("status", "--addr", address(flipped)).stdout
+        expect("oldest complete scrub: " in told, "the age of the scrub is not shown: %s", told)
         cluster.stop()
         run("verify", *(node.dir for node in cluster.nodes))
         cluster.start()

@@ -215,6 +215,12 @@ void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_b
 {
     (void)server, (void)bytes, (void)used_bytes;
 }
+uint64_t server_probe_sockets(struct server *server)
+{
+    (void)server;
+    return 0;
+}
+
 void server_check_memory(struct server *server)
 {
     (void)server;
