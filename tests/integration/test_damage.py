@@ -240,8 +240,9 @@ def the_scrubber_finds_damage_and_running_nodes_heal() -> None:
             wait_for(lambda node=node, passes=passes: int(node.info()["scrubs"]) > passes, what="another pass")
         for told in wait_healthy(flipped)["nodes"]:
             expect(told["damage"]["files"] == 1 and told["damage"]["scrub_age_s"] is not None, "%r", told)
-        told = lockstep("status", "--addr", address(flipped)).stdout
-        expect("oldest complete scrub: " in told, "the age of the scrub is not shown: %s", told)
+        text = wait_for(lambda: (done := lockstep("status", "--addr", address(flipped))).returncode == 0 and done.stdout,
+                        what="status to exit with 0")
+        expect("oldest complete scrub: " in text, "the age of the scrub is not shown: %s", text)
         cluster.stop()
         run("verify", *(node.dir for node in cluster.nodes))
         cluster.start()
