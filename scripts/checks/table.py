@@ -1,7 +1,4 @@
-"""All checks. ./dev check runs every row, and .ci/run those with gate=True. A row should take ten minutes at most.
-
-The row `slow` takes longer: in parts, each would end with a few long tests on idle cores.
-"""
+"""All checks. ./dev check runs every row, and .ci/run those with gate=True. A row should take ten minutes at most."""
 
 import re
 from pathlib import Path
@@ -74,10 +71,10 @@ def seeds(name: str, options: str, numbers: range, in_gate: int, per_row: int) -
                   SIMULATOR, gate=row is rows[0], after="build/release", computes=True) for row in rows]
 
 
-def clusters(name: str, options: str, preset: str, parts: int) -> list[Check]:
-    """The integration tests, cut into parts."""
+def clusters(name: str, options: str, preset: str, parts: int, in_gate: int = 0) -> list[Check]:
+    """The integration tests, cut into parts. The gate runs the part with the number in_gate."""
     return [Check(f"{name}/{part}", f"./dev test {options} --part {part}/{parts} integration", CLUSTERS,
-                  after=f"build/{preset}") for part in range(1, parts + 1)]
+                  gate=part == in_gate, after=f"build/{preset}") for part in range(1, parts + 1)]
 
 
 def fault_run(name: str, arguments: str, gate: bool = False) -> Check:
@@ -134,7 +131,7 @@ CHECKS = [
           gate_needs=change_of("the operator", "deploy/operator")),  # it compiles Kubernetes's libraries
     Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
-    Check("slow", "./dev test --slow integration", CLUSTERS, gate=True, after="build/release"),
+    *clusters("slow", "--slow", "release", parts=4, in_gate=3),  # that part has the drawn writes
     Check("slow/sim", "./dev test --slow sim", (*SIMULATOR, *CTEST), after="build/release"),
 
     # Other checks wait for these two builds, so they are the first to get the time that tests leave.

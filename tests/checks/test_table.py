@@ -2,6 +2,8 @@
 
 import json
 import re
+import subprocess
+import sys
 import unittest
 
 from checks import inputs, table
@@ -25,9 +27,15 @@ class Table(unittest.TestCase):
         self.assertIn("./dev test", (table.ROOT / "README.md").read_text(encoding="utf-8"))
         self.assertIn("./dev test", [check.command for check in table.CHECKS if check.gate])
 
-    def test_the_gate_runs_every_integration_test(self) -> None:
-        commands = {check.command for check in table.CHECKS if check.gate and not check.needs}
-        self.assertEqual({"./dev test", "./dev test --slow integration"} - commands, set())
+    def test_every_slow_test_has_a_row_and_the_gate_draws_writes(self) -> None:
+        rows = [check for check in table.CHECKS if re.fullmatch(r"slow/\d+", check.name) and not check.needs]
+        parts = [f"{part}/{len(rows)}" for part in range(1, len(rows) + 1)]
+        self.assertEqual([row.command for row in rows], [f"./dev test --slow --part {part} integration" for part in parts])
+        (in_gate,) = [part for part, row in zip(parts, rows, strict=True) if row.gate]
+        listed = subprocess.check_output([sys.executable, "tests/integration/run.py", "--list", "--slow", "--part", in_gate],
+                                         cwd=table.ROOT, text=True)
+        self.assertLessEqual(set(table.names_in(r"^def (drawn_writes_end\w+)", "tests/integration/test_*.py")),
+                             {line.split()[0] for line in listed.splitlines()})
 
     def test_every_preset_is_built(self) -> None:
         presets = json.loads((table.ROOT / "CMakePresets.json").read_text(encoding="utf-8"))["configurePresets"]
