@@ -177,10 +177,10 @@ START_TEST(a_database_does_not_hide_a_new_command)
 }
 END_TEST
 
-/* The client that changes a user may have the reply from its own node before the leader has applied the entry. */
-START_TEST(requests_wait_while_a_change_of_users_is_in_flight)
+/* The client may have the reply from its own node before the leader has applied the entry. */
+START_TEST(requests_wait_while_a_change_of_users_or_options_is_in_flight)
 {
-    (void)submit("lockstep.users ann 0 on");
+    (void)submit(_i == 0 ? "lockstep.users ann 0 on" : "lockstep.settings always maxmemory number 1");
     turn();
     struct test_request *set = submit("SET a 1");
     turn();
@@ -189,6 +189,18 @@ START_TEST(requests_wait_while_a_change_of_users_is_in_flight)
     turn();
     fake_commit(ex);
     assert_reply(set, "+OK");
+}
+END_TEST
+
+START_TEST(a_write_that_arrives_just_after_a_lower_limit_is_bound_by_it)
+{
+    (void)submit("lockstep.settings always maxmemory number 1");
+    turn();
+    fake_commit(ex);
+    struct test_request *set = submit("SET a 1");
+    executor_set_maxmemory(ex, 1, 0, STORE_NOEVICTION); /* as the owner does before the end of the iteration */
+    turn();
+    assert_reply(set, "-OOM");
 }
 END_TEST
 
@@ -568,8 +580,9 @@ int main(void)
     tcase_add_loop_test(tcase, the_long_wait_for_an_election_is_thirty_timeouts, 0, 2);
     tcase_add_test(tcase, new_commands_wait_for_the_feature_level);
     tcase_add_test(tcase, a_command_waits_for_the_feature_level_for_one_election_timeout);
+    tcase_add_test(tcase, a_write_that_arrives_just_after_a_lower_limit_is_bound_by_it);
     tcase_add_test(tcase, a_leader_takes_no_request_while_it_has_the_users_of_its_file);
-    tcase_add_test(tcase, requests_wait_while_a_change_of_users_is_in_flight);
+    tcase_add_loop_test(tcase, requests_wait_while_a_change_of_users_or_options_is_in_flight, 0, 2);
     tcase_add_test(tcase, new_commands_are_refused_without_a_copy);
     tcase_add_test(tcase, a_database_does_not_hide_a_new_command);
     tcase_add_test(tcase, a_removed_node_passes_on_then_refuses_at_once);

@@ -42,6 +42,7 @@ static bool has_requests_to_route(const struct executor *ex)
 
 void executor_iteration_end(struct executor *ex)
 {
+    ex->writes.followed_rule_changes = ex->writes.ended_rule_changes;
     if (PLANT(PLANT_WRITES_STARVE) && transactions_are_on(ex)) {
         transactions_poll(ex);
     }

@@ -148,7 +148,8 @@ bool executor_awaits_leader(const struct executor *executor);
 uint64_t executor_leaderless_us(const struct executor *executor);
 
 /* Call these two at the end of each loop iteration, before and after replica_iteration_end: first the executor proposes
- * what was submitted, then it sends the replies to reads that the replica has confirmed. */
+ * what was submitted, then it sends the replies to reads that the replica has confirmed. The options of the dataset
+ * must be in force by then. */
 void executor_iteration_end(struct executor *executor);
 void executor_flush(struct executor *executor);
 

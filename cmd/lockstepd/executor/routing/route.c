@@ -52,7 +52,7 @@ bool route_awaits_origin(const struct executor *ex)
 /* A leader whose dataset may have diverged never becomes ready. It refuses requests with an error that says so. */
 bool route_awaits_log(const struct executor *ex)
 {
-    return ex->writes.user_changes > 0 ||
+    return ex->writes.rule_changes > ex->writes.followed_rule_changes ||
            ((!replica_is_leader(ex->replica) || ex->users_are_old || route_awaits_origin(ex)) &&
             (!replica_reads_refused(ex->replica) || replica_lacks_dataset(ex->replica)) && !PLANT(PLANT_SKIP_BARRIER));
 }

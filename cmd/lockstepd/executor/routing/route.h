@@ -27,8 +27,8 @@ uint64_t route_leader(const struct executor *ex);
 uint64_t route_timeout_us(const struct executor *ex);
 /* Returns the time until which requests wait for a leader. Call it only while none is known. */
 uint64_t route_leaderless_deadline_us(const struct executor *ex);
-/* On a leader: true if unapplied entries may change users or prefixes. Another node may already have acknowledged those
- * changes. */
+/* On a leader: true if unapplied entries may change users, options or prefixes. Another node may already have
+ * acknowledged those changes. */
 bool route_awaits_log(const struct executor *ex);
 /* True if this merge group's dataset has no origin yet, or still that of the group from which it was copied. */
 bool route_awaits_origin(const struct executor *ex);

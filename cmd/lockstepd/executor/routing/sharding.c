@@ -97,7 +97,7 @@ bool sharding_is_locked(const struct executor *ex, const struct exec_session *s,
 static bool is_for_all_copies(const struct store_command *command, const struct store_request *in)
 {
     return (command->flags & (COMMAND_INTERNAL | COMMAND_SCRIPT)) != 0 &&
-           (arg_is(in->argv[0], STORE_USERS_COMMAND) || arg_is(in->argv[0], STORE_SETTINGS_COMMAND) ||
+           (command->id == COMMAND_ID_USERS || command->id == COMMAND_ID_SETTINGS ||
             store_changes_libraries(in->argv, in->argc));
 }
 

@@ -47,7 +47,7 @@ void batch_free(struct exec_batch *batch)
     if (batch->number > batch->executor->scheduler.ended_batch) {
         batch->executor->scheduler.ended_batch = batch->number;
     }
-    batch->executor->writes.user_changes -= batch->proposed && batch->changes_users;
+    batch->executor->writes.ended_rule_changes += batch->proposed && batch->changes_rules;
     if (batch->changes_slots) {
         ownership_update(batch->executor, -1);
     }
@@ -69,6 +69,13 @@ static uint64_t earlier(uint64_t a_us, uint64_t b_us)
 static bool is_from_client(const struct executor *ex, const struct exec_request *request)
 {
     return request->session != &ex->own && !request->has_waited;
+}
+
+/* A node's own settings are promised to no client. */
+static bool changes_rules(const struct exec_request *request, const struct store_command *command)
+{
+    return store_changes_users(command) ||
+           (command != NULL && command->id == COMMAND_ID_SETTINGS && !exec_is_of_node(request));
 }
 
 enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *in)
@@ -93,7 +100,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         batch->drains =
             batch->drains || exec_reach_crosses(request->reach) || (request->session->wants & WIRE_WANTS_ARGS) != 0;
     }
-    batch->changes_users = batch->changes_users || store_changes_users(in->command);
+    batch->changes_rules = batch->changes_rules || changes_rules(request, in->command);
     if (in->command == batch->executor->sharding.command && !batch->changes_slots && sharding_is_changed_by(in)) {
         batch->changes_slots = true;
         ownership_update(batch->executor, 1);

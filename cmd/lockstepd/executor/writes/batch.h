@@ -38,8 +38,8 @@ struct exec_batch {
     bool proposed, is_applied;
     bool is_shared;        /* part of a two-phase commit with other shards (transactions/state.h) */
     struct txn_lane *lane; /* the lane if this is a one-shot batch that this node coordinates, else NULL */
-    bool changes_users;
-    bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
+    bool changes_rules;    /* users or options: requests wait while it is proposed (route_awaits_log) */
+    bool changes_slots;    /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
     unsigned run_max; /* commands that the next speculation takes; 0: all */

@@ -225,8 +225,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
         batch->proposed = true;
         batch->entry_len = len;
         pipelining_proposed(batch);
-        ex->writes.user_changes += batch->changes_users;
-        ex->writes.user_changes_ever += batch->changes_users;
+        ex->writes.rule_changes += batch->changes_rules;
         admission_proposed(ex, batch);
         timing_proposed(ex, batch);
         group_commit_proposed(&ex->writes.group_commit, batch->clients, exec_now_us(ex));

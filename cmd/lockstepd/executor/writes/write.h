@@ -18,8 +18,9 @@ struct writes {
     struct store_request_ids stamps;  /* scratch for request_ids.c */
     uint64_t tick_ms;                 /* the timer will fire by this key expiry time; 0: none */
     uint64_t paused_until_us;         /* end of the pause set by executor_pause_writes; 0: none */
-    unsigned user_changes;            /* proposed batches that change users */
-    uint64_t user_changes_ever;       /* all batches that have changed users, including those that have ended */
+    uint64_t rule_changes;            /* how many batches with changes_rules were proposed */
+    uint64_t ended_rule_changes;      /* how many of those were applied, or never will be */
+    uint64_t followed_rule_changes;   /* ended_rule_changes when the owner last followed the dataset's options */
 };
 
 void writes_init(struct executor *ex);

@@ -36,7 +36,7 @@ bool lanes_are_busy(const struct lanes *lanes)
 
 uint64_t lanes_rules(const struct executor *ex, const struct txn_lane *lane)
 {
-    return store_prefixes_digest(ex->config.store) + ex->writes.user_changes_ever +
+    return store_prefixes_digest(ex->config.store) + ex->writes.rule_changes +
            (lane->number == LANE_FAST ? ex->transactions->lanes.n_marks : 0);
 }
 
