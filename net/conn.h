@@ -51,6 +51,7 @@ struct server {
     uint64_t probe_due_ns;        /* server_probe_sockets does nothing before this time */
     uint64_t probed_bytes;        /* its last result */
     uint64_t grown_bytes;         /* the sum over the connections */
+    unsigned tuned_bytes_max;     /* socket_tuned_bytes_max when the limit began */
     uint64_t unix_bytes;          /* the part of stats.promised_bytes that is for Unix sockets */
     struct list intake;           /* connections with large input, the oldest first */
     uint64_t promised;            /* bytes granted to those connections that have not arrived yet */

@@ -46,13 +46,6 @@ static void size_ports(struct server *server)
     }
 }
 
-void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes)
-{
-    server->socket_memory_bytes = bytes;
-    server->socket_used_bytes = bytes != 0 ? used_bytes : 0;
-    size_ports(server);
-}
-
 /* --- Input ------------------------------------------------------------------------------------------------------ */
 
 static bool is_unix(const struct conn *conn)
@@ -82,19 +75,46 @@ bool conn_kernel_refuses(const struct server *server, const struct server_port *
            server->socket_used_bytes + server->unix_bytes > 2 * server->socket_memory_bytes;
 }
 
+static void fix_buffer(struct conn *conn, int fd)
+{
+    if (is_unix(conn)) {
+        socket_limit_send(fd, first_bytes(conn->server));
+        /* The last write may go beyond the size. */
+        set_buffer_bytes(conn, 2 * (unsigned)min_u64(first_bytes(conn->server), SOCKET_USUAL_BYTES));
+    } else {
+        socket_fix_receive(fd);
+        set_buffer_bytes(conn, socket_receive_bytes(fd));
+    }
+}
+
 void conn_kernel_begin(struct conn *conn, int fd)
 {
-    struct server *server = conn->server;
-
-    if (server->socket_memory_bytes == 0) {
-        return;
+    if (conn->server->socket_memory_bytes != 0) {
+        fix_buffer(conn, fd);
+        size_ports(conn->server);
     }
-    if (is_unix(conn)) {
-        socket_limit_send(fd, first_bytes(server));
-        /* The last write may go beyond the size. */
-        set_buffer_bytes(conn, 2 * (unsigned)min_u64(first_bytes(server), SOCKET_USUAL_BYTES));
-    } else if (socket_fix_receive(fd, true)) {
-        set_buffer_bytes(conn, socket_receive_bytes(fd));
+}
+
+/* Connections that are older than the limit count with the buffers that they have. */
+static void begin_limit(struct server *server)
+{
+    server->tuned_bytes_max = socket_tuned_bytes_max();
+    for (struct list *l = server->conns.next; l != &server->conns; l = l->next) {
+        struct conn *conn = LIST_OWNER(l, struct conn, all);
+        if (conn->buffer_bytes == 0 && conn->state != CONN_CLOSING && conn_fd(conn) >= 0) {
+            fix_buffer(conn, conn_fd(conn));
+        }
+    }
+}
+
+void server_limit_sockets(struct server *server, uint64_t bytes, uint64_t used_bytes)
+{
+    const bool begins = bytes != 0 && server->socket_memory_bytes == 0;
+
+    server->socket_memory_bytes = bytes;
+    server->socket_used_bytes = bytes != 0 ? used_bytes : 0;
+    if (begins) {
+        begin_limit(server);
     }
     size_ports(server);
 }
@@ -112,10 +132,10 @@ static void count_growth(struct conn *conn, unsigned bytes)
  * size from then on. The kernel does not enlarge one that is much smaller than usual. */
 static void hand_over(struct conn *conn, uint64_t spare_bytes)
 {
-    const unsigned most = conn->buffer_bytes >= SOCKET_USUAL_BYTES ? socket_tuned_bytes_max() : 0;
+    const unsigned most = conn->buffer_bytes >= SOCKET_USUAL_BYTES ? conn->server->tuned_bytes_max : 0;
 
-    if (most > conn->buffer_bytes && most <= spare_bytes) {
-        conn->is_tuned = socket_fix_receive(conn_fd(conn), false);
+    if (most > conn->buffer_bytes && most <= spare_bytes && socket_unfix_receive(conn_fd(conn))) {
+        conn->is_tuned = true;
         count_growth(conn, most);
     }
 }

@@ -188,14 +188,15 @@ static void set_size(int fd, int option, unsigned bytes)
     (void)setsockopt(fd, SOL_SOCKET, option, &half, sizeof(half));
 }
 
-/* Setting a size also fixes it, which can't be undone before Linux 5.15. */
+/* Setting a size also fixes it, which can't be undone before Linux 5.15. There the size also bounds all later windows,
+ * so it may be larger than usual. */
 void socket_limit_buffers(int fd, unsigned bytes)
 {
+    const unsigned most = socket_unfix_receive(fd) ? SOCKET_USUAL_BYTES : INT32_MAX;
+
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
-    if (lock_sizes(fd, 0)) {
-        set_size(fd, SO_RCVBUF, bytes != 0 && bytes < SOCKET_USUAL_BYTES ? bytes : SOCKET_USUAL_BYTES);
-        (void)lock_sizes(fd, 0);
-    }
+    set_size(fd, SO_RCVBUF, bytes != 0 && bytes < most ? bytes : most);
+    (void)socket_unfix_receive(fd);
 }
 
 void socket_limit_send(int fd, unsigned bytes)
@@ -211,9 +212,16 @@ void socket_set_receive_bytes(int fd, unsigned bytes)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof(bytes)); /* it was set for the first size */
 }
 
-bool socket_fix_receive(int fd, bool is_fixed)
+void socket_fix_receive(int fd)
 {
-    return lock_sizes(fd, is_fixed ? RECEIVE_LOCK : 0);
+    if (!lock_sizes(fd, RECEIVE_LOCK)) {
+        set_size(fd, SO_RCVBUF, socket_receive_bytes(fd));
+    }
+}
+
+bool socket_unfix_receive(int fd)
+{
+    return lock_sizes(fd, 0);
 }
 
 unsigned socket_tuned_bytes_max(void)

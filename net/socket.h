@@ -41,8 +41,9 @@ void socket_limit_buffers(int fd, unsigned bytes);
 void socket_limit_send(int fd, unsigned bytes);
 /* Sets the size of a connection's buffer for input, and fixes it. The kernel enlarges only one that is not fixed. */
 void socket_set_receive_bytes(int fd, unsigned bytes);
+void socket_fix_receive(int fd);
 /* False if the kernel can't do that, as before Linux 5.15. */
-bool socket_fix_receive(int fd, bool is_fixed);
+bool socket_unfix_receive(int fd);
 /* Returns the size up to which the kernel enlarges such buffers, or 0 if that is unknown. */
 unsigned socket_tuned_bytes_max(void);
 unsigned socket_round_trip_us(int fd);

@@ -119,16 +119,19 @@ def a_stream_of_small_segments_makes_its_buffer_grow() -> None:
                  what="a larger window")
 
 
-@test
-def buffers_that_grow_share_a_bounded_amount() -> None:
-    with small_node("--maxmemory-policy", "allkeys-random") as node, contextlib.ExitStack() as stack:
-        fill(node, [""])
-        pool = []
+def expect_bounded_growth(node: Node) -> None:
+    fill(node, [""])
+    with contextlib.ExitStack() as stack:
         for _ in range(1000):
-            pool.append(stack.enter_context(node.client()))
-            pool[-1].once("EXISTS", b"k" * 150_000)
+            stack.enter_context(node.client()).once("EXISTS", b"k" * 150_000)
         expect(sum(receive_buffers(node)) < LIMIT // 5, "the buffers take %d bytes", sum(receive_buffers(node)))
         expect_equal(node.info("stats")["evicted_clients"], "0", "the clients that were evicted")
+
+
+@test
+def buffers_that_grow_share_a_bounded_amount() -> None:
+    with small_node("--maxmemory-policy", "allkeys-random") as node:
+        expect_bounded_growth(node)
 
 
 @test
@@ -173,16 +176,25 @@ def a_closed_connection_has_time_to_send_its_output_and_is_then_reset() -> None:
 
 
 @test
-def a_kernel_that_cannot_fix_buffers_costs_no_connections() -> None:
+def a_kernel_that_cannot_unfix_buffers_bounds_them_too() -> None:
     need_real_sizes()
     cluster = Cluster(1, flags=("--maxmemory-policy", "allkeys-random"))
-    with many_files(), limited(cluster, f"{IN_VERSION_2} {sys.executable} {OLD_KERNEL}"), contextlib.ExitStack() as stack:
-        node = cluster.nodes[0]
-        fill(node, [""])
-        for _ in range(1000):
-            stack.enter_context(node.client()).once("PING")
-        expect(min(receive_buffers(node)) > 65536, "the buffers were made smaller")
-        expect_equal(node.info("stats")["evicted_clients"], "0", "the clients that were evicted")
+    with many_files(), limited(cluster, f"{IN_VERSION_2} {sys.executable} {OLD_KERNEL}"):
+        expect_bounded_growth(cluster.nodes[0])
+
+
+@test
+def connections_that_are_older_than_the_limit_count() -> None:
+    need_real_sizes()
+    with many_files(), limited(Cluster(1), CGROUP.format(f"max >/sys/fs/cgroup/memory.max; {STAT}; echo max")) as cluster:
+        with contextlib.ExitStack() as stack:
+            node = cluster.nodes[0]
+            for _ in range(1500):
+                stack.enter_context(node.client()).once("PING")
+            expect(sum(receive_buffers(node)) > LIMIT, "the buffers take only %d bytes", sum(receive_buffers(node)))
+            Path(f"/proc/{node.process.pid}/root/sys/fs/cgroup/memory.max").write_text(f"{LIMIT}\n")
+            wait_for(lambda: sum(receive_buffers(node)) < LIMIT - account(node, "used"), what="the buffers to fit")
+            expect(len(receive_buffers(node)) > 500, "only %d connections are left", len(receive_buffers(node)))
 
 
 @test
