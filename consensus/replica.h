@@ -207,10 +207,10 @@ struct replica_windows {
     /* public */
     uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
     /* False if a follower has no memory to store so many bytes of entries, or to apply this unchecked one
-     * (entries/declined.h). Optional. */
+     * (entries/declined.h). A node that `leads` applies it anyway. Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
-    bool (*can_apply)(void *ctx, const void *data, size_t len);
-    /* False if there is no memory to go on loading a snapshot, in which this node is no voter. Optional. */
+    bool (*can_apply)(void *ctx, const void *data, size_t len, bool leads);
+    /* False if there is no memory to go on loading a snapshot. Optional. */
     bool (*can_load)(void *ctx, bool is_start);
     void *ctx;
     /* private */
@@ -558,6 +558,7 @@ struct replica_info {
     uint64_t snapshot_fetch_index; /* index of the snapshot being fetched */
     uint64_t snapshot_fetch_bytes, snapshot_fetch_total; /* bytes of that file received, and its size */
     uint64_t snapshot_installs, snapshot_resumed;        /* installs, and resumed fetches, since the start */
+    bool snapshot_is_too_large; /* the last one from another node did not fit into memory, and is still needed */
     uint64_t snapshot_bytes_sent, snapshot_bytes_received;
     uint64_t snapshot_bytes_again; /* bytes received but discarded, as duplicates or out of order */
     uint64_t snapshot_install_us;  /* how long the last installation kept the loop busy */

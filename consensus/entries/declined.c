@@ -60,36 +60,22 @@ bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, 
 bool replica_may_apply(struct replica *r, const void *data, size_t len)
 {
     const struct replica_windows *w = r->config.windows;
+    const bool leads = r->core.role == CORE_LEADER;
 
     if (w == NULL || w->can_apply == NULL ||
-        note(r, r->apply.index + 1, r->core.role == CORE_LEADER || w->can_apply(w->ctx, data, len))) {
+        note(r, r->apply.index + 1, w->can_apply(w->ctx, data, len, leads) || leads)) {
         return true;
     }
     r->declined.retry_us = replica_now_us(r) + replica_heartbeat_us(r);
     return false;
 }
 
-static bool is_voter_in(const struct replica *r, const struct snapshot_meta *meta)
-{
-    struct configuration_server servers[REPLICA_SERVERS_MAX];
-    struct configuration_settings settings;
-    bool is_voter = false;
-
-    if (replica_settings_decode(meta->configuration, meta->configuration_len, &settings)) {
-        const unsigned n = configuration_servers(meta->configuration, servers, REPLICA_SERVERS_MAX);
-        for (unsigned i = 0; i < n; i++) {
-            is_voter = is_voter || (servers[i].id == r->config.id && servers[i].voter);
-        }
-    }
-    return is_voter;
-}
-
-bool replica_may_load(void *replica, const struct snapshot_meta *meta)
+bool replica_may_load(void *replica)
 {
     const struct replica *r = replica;
     const struct replica_windows *w = r->config.windows;
 
-    return w == NULL || w->can_load == NULL || is_voter_in(r, meta) || w->can_load(w->ctx, r->restore.loading);
+    return w == NULL || w->can_load == NULL || w->can_load(w->ctx, r->restore.loading);
 }
 
 bool replica_declined_waits(const struct replica *r)

@@ -6,8 +6,6 @@
 
 #include "consensus/replica.h"
 
-struct snapshot_meta;
-
 struct replica_declined {
     /* private */
     uint64_t index;    /* the entry that was last declined, or 0 if it has been taken since */
@@ -25,9 +23,8 @@ uint64_t replica_due_bytes(const struct replica *r);
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed);
 /* True if the next entry, which has these bytes, may be applied. */
 bool replica_may_apply(struct replica *r, const void *data, size_t len);
-/* Implements replica_load_config.has_memory. Only a node that is no voter in the snapshot gives it up: the memory of
- * the voters bounds the data. */
-bool replica_may_load(void *replica, const struct snapshot_meta *meta);
+/* Implements replica_load_config.has_memory. */
+bool replica_may_load(void *replica);
 /* True if the next entry to apply was declined a moment ago. */
 bool replica_declined_waits(const struct replica *r);
 /* Returns the index of a committed entry that is declined, or 0. */

@@ -206,6 +206,7 @@ static void loaded_cb(void *ctx, enum snapshot_status status, const char *error,
     struct replica *r = ctx;
     struct replica_install *in = &r->install;
 
+    in->unfit_index = status == SNAPSHOT_NO_MEMORY ? in->index : 0;
     if (status == SNAPSHOT_OK) {
         in->result = *result;
         in->ready = true;
@@ -267,5 +268,6 @@ void replica_install_fini(struct replica *r)
 void replica_install_info(const struct replica *r, struct replica_info *info)
 {
     info->snapshot_installs = r->install.installs;
+    info->snapshot_is_too_large = r->install.unfit_index > (r->install.dropped ? 0 : r->apply.index);
     info->snapshot_install_us = r->install.last_us;
 }

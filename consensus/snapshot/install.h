@@ -13,8 +13,9 @@ struct replica_install {
     struct replica_load *load;
     bool ready; /* the snapshot is loaded, and waits for a leader */
     struct replica_load_result result;
-    uint64_t installs; /* number of snapshots installed since the start */
-    uint64_t last_us;  /* how long the last switch took */
+    uint64_t unfit_index; /* the last snapshot that was loaded, if it did not fit into memory, or else 0 */
+    uint64_t installs;    /* number of snapshots installed since the start */
+    uint64_t last_us;     /* how long the last switch took */
 };
 
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */

@@ -128,7 +128,7 @@ static bool take_result(struct replica_load *load)
             return false;
         }
         load->fed_bytes += load->len;
-        if (load->fed_bytes > UNASKED_BYTES && !load->config.has_memory(load->config.ctx, load->meta)) {
+        if (load->fed_bytes > UNASKED_BYTES && !load->config.has_memory(load->config.ctx)) {
             end_without_memory(load);
             return false;
         }

@@ -24,7 +24,7 @@ struct replica_load_config {
      * clients meanwhile. If false, it is done on the loop, in slices, which is faster. */
     bool off_loop;
     /* Called between slices. If it returns false, the load ends with SNAPSHOT_NO_MEMORY. */
-    bool (*has_memory)(void *ctx, const struct snapshot_meta *meta);
+    bool (*has_memory)(void *ctx);
     /* Called when the file is open and the state machine accepts it, never from inside a function of this header. The
      * load then waits for replica_load_displace. Leave it NULL if there is no live dataset, and so no need to wait. */
     void (*needs_memory)(void *ctx);

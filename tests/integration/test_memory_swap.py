@@ -263,15 +263,20 @@ def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
         expect("out of memory" not in small.log_text(), "a link has ended")
 
 
-@test
-def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
-    """The keys are small, so the snapshot is smaller than the learner's memory."""
-    with small_learner() as (leader, small), leader.client(TIMEOUT_S) as client:
+def write_small_keys(leader: Node) -> None:
+    """They are too many for a node of 96 MB, although their snapshot is smaller than that."""
+    with leader.client(TIMEOUT_S) as client:
         for batch in range(1300):
             client.call("MSET", *[word for i in range(1000) for word in (f"key:{batch}:{i}", f"{i:040}")])
+
+
+@test
+def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
+    with small_learner() as (leader, small):
+        write_small_keys(leader)
         wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
                  what="a snapshot to be given up", check=small.check_alive)
-        wait_for(lambda: "learner-memory" in warnings(leader), what="the warning")
+        wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
         expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the learner")
         for _ in range(2):
             small.stop()
@@ -281,7 +286,33 @@ def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
             expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read after a restart")
         leader.call("FLUSHALL")
         expect_same_content(leader.cluster)
-        wait_for(lambda: "learner-memory" not in warnings(leader), what="the warning to end")
+        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
+
+
+@test
+def a_voter_that_restarts_with_too_little_memory_stays_up_until_the_data_fits() -> None:
+    """First its own log is too much for it, and then the leader's snapshot."""
+    need_real_sizes()
+    if len(Path("/proc/swaps").read_text().splitlines()) > 1:
+        raise Skip("the system has swap space, so a voter may pass its limit")
+    with memory_cgroups([2048, 2048, 96]) as wrapper, Cluster(3, flags=FLAGS) as cluster:
+        small = cluster.nodes[2]
+        if cluster.leader() is small:
+            run("transfer", 1, "--addr", addr(cluster))
+        leader = cluster.leader()
+        write_small_keys(leader)
+        cluster.wait_converged()
+        limited(cluster, wrapper)
+        for _ in range(2):
+            small.stop()
+            small.start().wait_up()
+            wait_for(lambda: "can't be loaded" in small.log_text(), timeout=TIMEOUT_S, what="a snapshot to be given up",
+                     check=small.check_alive)
+            wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
+            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the small voter")
+        leader.call("FLUSHALL")
+        expect_same_content(cluster)
+        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
 
 
 @test

@@ -4,6 +4,7 @@ they can't swap. As in test_memory_account.py, nothing kills a node: it fails th
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from cluster import Client, Cluster, Node, wait_for
 from harness import expect, expect_equal, test
@@ -112,9 +113,7 @@ def keys_can_be_deleted_while_a_voter_is_too_small_for_the_data() -> None:
     names = [f"{i:0100}" for i in range(12000)]
     with full_nodes([2048, 2048, 256], "z") as (leader, _, small):
         leader.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
-        small.stop()
-        limited(small.cluster, CGROUP.format(100 * MIB))
-        small.start()
+        Path(f"/proc/{small.process.pid}/root/sys/fs/cgroup/memory.max").write_text(f"{100 * MIB}\n")
         wait_for(lambda: int(leader.info("memory")["maxmemory"]) < 100 * MIB, what="the smaller limit")
         with leader.client(TIMEOUT_S) as client:
             wait_for(lambda: str(client.pipeline([("DEL", b"k" * (8 * MIB))])[0]).startswith("TRYAGAIN"),

@@ -253,11 +253,11 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
     return node->declines_to_store == 0 || bytes < node->declines_to_store;
 }
 
-static bool can_apply_cb(void *ctx, const void *data, size_t len)
+static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
 {
     const struct sim_node *node = ctx;
 
-    (void)data;
+    (void)data, (void)leads;
     return node->declines_to_apply == 0 || len < node->declines_to_apply;
 }
 

@@ -252,7 +252,7 @@ START_TEST(what_a_node_tells_of_itself)
                 {TROUBLE_SNAPSHOTS, "snapshots", WARNING_NORMAL},
                 {TROUBLE_INDEX, "search-index", WARNING_CRITICAL},
                 {TROUBLE_DECLINES, "entry-memory", WARNING_CRITICAL},
-                {TROUBLE_OUTGROWN, "learner-memory", WARNING_NORMAL},
+                {TROUBLE_OUTGROWN, "node-memory", WARNING_NORMAL},
                 {TROUBLE_AUDIT, "audit-log", WARNING_NORMAL}};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

@@ -124,20 +124,20 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
     finder_raise_maxmemory(f, w);
 }
 
-static void warn_of_learner(struct finder *f, const struct state_node *node)
+static void warn_of_small_node(struct finder *f, const struct state_node *node)
 {
-    struct warning *w = add(f, WARNING_NORMAL, "learner-memory", node->id);
+    struct warning *w = add(f, WARNING_NORMAL, "node-memory", node->id);
 
-    title(w, "The data is too large for the memory of learner %s.", node->name.text);
-    explain(w, "Only voters limit the data. Before its memory is full, the learner stops applying the log, and "
-               "forwards reads. It takes a snapshot once the data fits again.");
-    step(w, "Give it as much memory as the voters have, or delete keys.", NULL, NULL);
+    title(w, "The data is too large for the memory of node %s.", node->name.text);
+    explain(w, "Before its memory is full, the node stops applying the log, and forwards reads. It takes a snapshot "
+               "once the data fits again. A leader can't stop, so the system may end it.");
+    step(w, "Give it as much memory as the other nodes have, or delete keys.", NULL, NULL);
 }
 
 void finder_check_entries(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_OUTGROWN) != 0) {
-        warn_of_learner(f, node);
+        warn_of_small_node(f, node);
     }
     if ((troubles & TROUBLE_DECLINES) == 0) {
         return;

@@ -98,7 +98,7 @@ enum trouble {
     TROUBLE_INDEX = 1u << 21,          /* a search index does not fit into its memory */
     TROUBLE_DATA_IN_MEMORY = 1u << 22, /* node/limits/host.h */
     TROUBLE_DECLINES = 1u << 23,       /* it has no memory for an entry (node/limits/buffers.h) */
-    TROUBLE_OUTGROWN = 1u << 24,       /* a learner that is too small for the data */
+    TROUBLE_OUTGROWN = 1u << 24,       /* a node that is too small for the data */
     TROUBLE_MISMATCH = 1u << 8         /* a script's effects gave other replies than in speculation */
 };
 

@@ -123,7 +123,7 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
 
 /* The parts of an entry are small, but they are joined in memory. They stay there while a snapshot is fetched instead,
  * so they leave the account's margin to that. */
-static bool can_apply_cb(void *ctx, const void *data, size_t len)
+static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
 {
     struct node_memory *m = ctx;
     const uint64_t bytes = store_join_bytes(data, len);
@@ -131,7 +131,7 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len)
     if (!outgrown_can_apply(m)) {
         return false;
     }
-    return bytes < SWAPPABLE_BYTES_MIN ||
+    return leads || bytes < SWAPPABLE_BYTES_MIN ||
            note_entry(m, bytes, why_declined(m, bytes, bytes, m->account.limit_bytes), false);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #include "base/number.h"
@@ -55,12 +56,20 @@ static uint64_t machine_bytes(void)
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+static bool has_swap_space(void)
+{
+    struct sysinfo system;
+
+    return sysinfo(&system) != 0 || system.totalswap != 0;
+}
+
 static void take_smallest(struct memory_budget *budget, uint64_t cgroup)
 {
     const uint64_t machine = machine_bytes();
     const uint64_t resident = min_u64(machine, cgroup) / max_u64(budget->n_sharing, 1);
 
     budget->counts_mappings = budget->rlimit_bytes < resident;
+    budget->kills = !budget->counts_mappings && budget->n_sharing <= 1 && !has_swap_space();
     budget->bytes = min_u64(resident, budget->rlimit_bytes);
     budget->from = budget->counts_mappings ? budget->rlimit_name : cgroup < machine ? "the cgroup" : "this machine";
 }

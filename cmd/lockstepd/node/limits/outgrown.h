@@ -1,19 +1,21 @@
-/* The limit of the data follows the memory of the voters, so the data may outgrow a node that votes in no group. Such a
- * learner declines all entries (consensus/entries/declined.h), and loads no snapshot that would fill it. Loop thread
- * only. */
+/* The limit of the data follows the memory that the voters have published. So the data may outgrow a learner, or a
+ * voter whose memory was lowered. Such a node declines all entries (consensus/entries/declined.h), and loads no
+ * snapshot that would fill it. A group needs the datasets of its voters, so these go on until the system is about to
+ * end them. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_OUTGROWN_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_OUTGROWN_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct node_memory;
 
 /* node_buffers embeds this struct. */
 struct outgrown {
     /* public, read only */
-    bool is_outgrown; /* this node is a learner, and too small for the data */
+    bool is_outgrown; /* this node is too small for the data */
     /* private */
-    bool has_refused_load; /* a snapshot from another node did not fit, and a group still lacks its dataset */
+    uint64_t fitting_bytes; /* the data may grow to this size before the memory is measured again */
 };
 
 /* False if the data has outgrown this node, and leaves no memory for another entry. */
