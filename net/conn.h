@@ -54,7 +54,7 @@ struct server {
     unsigned tuned_bytes_max;     /* socket_tuned_bytes_max when the limit began */
     uint64_t unix_bytes;          /* the part of stats.promised_bytes that is for Unix sockets */
     struct list intake;           /* connections with large input, the oldest first */
-    uint64_t promised;            /* bytes granted to those connections that have not arrived yet */
+    uint64_t granted_bytes;       /* bytes granted to those connections that have not arrived yet */
     struct list handshaking;      /* connections in the TLS handshake */
     unsigned n_handshake;
     uv_timer_t sweep;  /* checks lingering, handshaking and large-input connections, and fetches late reports */

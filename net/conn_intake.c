@@ -22,7 +22,7 @@ static size_t unused_grant(const struct conn *conn)
 static bool has_memory(const struct server *server, size_t bytes)
 {
     const struct server_config *config = &server->config;
-    const uint64_t all = server->promised + bytes;
+    const uint64_t all = server->granted_bytes + bytes;
     return server->stats.memory + all <= config->memory_bytes_max / 2 &&
            (config->reserve == NULL || config->reserve(config->flushed_ctx, all));
 }
@@ -40,7 +40,7 @@ static bool grant(struct conn *conn)
         return false;
     }
     conn->granted = buffered + bytes;
-    server->promised += bytes;
+    server->granted_bytes += bytes;
     return true;
 }
 
@@ -59,7 +59,7 @@ bool conn_intake_allows(struct conn *conn)
         conn->stride_end = buffered + STRIDE_BYTES;
     }
     if (list_empty(&conn->intake)) {
-        server->promised = list_empty(&server->intake) ? 0 : server->promised;
+        server->granted_bytes = list_empty(&server->intake) ? 0 : server->granted_bytes;
         list_push(&server->intake, &conn->intake);
         conn_sweep_start(server);
     }
@@ -81,7 +81,7 @@ void conn_intake_leave(struct conn *conn)
 static void drop_finished(struct server *server)
 {
     const uint64_t now = uv_now(server->config.loop);
-    server->promised = 0;
+    server->granted_bytes = 0;
     for (struct list *l = server->intake.next, *next; l != &server->intake; l = next) {
         struct conn *conn = LIST_OWNER(l, struct conn, intake);
         next = l->next;
@@ -89,7 +89,7 @@ static void drop_finished(struct server *server)
             (!conn->waits_memory && now - conn->stride_ms >= STRIDE_MS)) {
             conn_intake_leave(conn);
         }
-        server->promised += unused_grant(conn);
+        server->granted_bytes += unused_grant(conn);
     }
 }
 

@@ -95,13 +95,17 @@ void conn_kernel_begin(struct conn *conn, int fd)
     }
 }
 
-/* Connections that are older than the limit count with the buffers that they have. */
+/* Connections that are older than the limit count with a usual buffer. A few tuned ones could exceed the whole memory,
+ * so they do shrink. What their clients then send in excess is dropped, and sent again. */
 static void begin_limit(struct server *server)
 {
     server->tuned_bytes_max = socket_tuned_bytes_max();
     for (struct list *l = server->conns.next; l != &server->conns; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct conn, all);
         if (conn->buffer_bytes == 0 && conn->state != CONN_CLOSING && conn_fd(conn) >= 0) {
+            if (!is_unix(conn) && socket_receive_bytes(conn_fd(conn)) > SOCKET_USUAL_BYTES) {
+                socket_set_receive_bytes(conn_fd(conn), SOCKET_USUAL_BYTES);
+            }
             fix_buffer(conn, conn_fd(conn));
         }
     }

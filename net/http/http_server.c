@@ -4,6 +4,7 @@
 #include "net/http/http_server.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <microhttpd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,12 +14,16 @@
 
 #include "net/http/http_keys.h"
 #include "net/listener.h"
+#include "net/socket.h"
 
 #define BACKLOG 64
 #define IDLE_CHECK_MS 1000u
+/* The kernel's buffers may count towards the process's memory limit. */
+#define SOCKET_BUFFER_BYTES (32u * 1024)
 
 struct http_connection {
     int fd;            /* -1 if this slot is free */
+    bool lingers;      /* the library has closed it with unsent output. Without `fd`, nobody could free that */
     uint64_t since_ms; /* time of the last answer, or of the accept */
 };
 
@@ -61,15 +66,27 @@ static void poll_cb(uv_poll_t *poll, int status, int events)
     run(poll->data);
 }
 
+static void end_lingering(struct http_connection *c)
+{
+    if (socket_has_unsent(c->fd)) {
+        socket_reset(c->fd);
+    }
+    (void)close(c->fd);
+    *c = (struct http_connection){.fd = -1};
+}
+
 /* Shuts down the sockets of idle connections. The library notices that, and closes the connections. */
 static void idle_cb(uv_timer_t *timer)
 {
     struct http_server *s = timer->data;
     const uint64_t now_ms = uv_now(timer->loop);
 
-    for (unsigned i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
-        if (s->connections[i].fd >= 0 && now_ms - s->connections[i].since_ms >= HTTP_IDLE_MS) {
-            (void)shutdown(s->connections[i].fd, SHUT_RDWR);
+    for (struct http_connection *c = s->connections; c < s->connections + HTTP_CONNECTIONS_MAX; c++) {
+        const bool is_idle = c->fd >= 0 && now_ms - c->since_ms >= HTTP_IDLE_MS;
+        if (c->lingers && (is_idle || !socket_has_unsent(c->fd))) {
+            end_lingering(c);
+        } else if (is_idle) {
+            (void)shutdown(c->fd, SHUT_RDWR);
         }
     }
 }
@@ -86,6 +103,7 @@ static void connection_cb(struct listener *listener, int fd)
         (void)close(fd); /* the client has gone */
         return;
     }
+    socket_fix_receive(fd);
     (void)MHD_add_connection(s->daemon, fd, (struct sockaddr *)&address, len); /* closes `fd` on failure */
     run(s);
 }
@@ -97,20 +115,45 @@ static void paused_cb(struct listener *listener, const char *why)
     s->config.paused(s->config.ctx, why);
 }
 
-/* `*place` is the context pointer that the library stores for each connection. */
+/* If no slot is free, the oldest lingering connection gives up its own. */
+static struct http_connection *take_slot(struct http_server *s)
+{
+    struct http_connection *oldest = NULL;
+
+    for (struct http_connection *c = s->connections; c < s->connections + HTTP_CONNECTIONS_MAX; c++) {
+        if (c->fd < 0) {
+            return c;
+        }
+        oldest = c->lingers && (oldest == NULL || c->since_ms < oldest->since_ms) ? c : oldest;
+    }
+    assert(oldest != NULL); /* the library allows no more connections than there are slots */
+    end_lingering(oldest);
+    return oldest;
+}
+
+static void linger_if_unsent(struct http_connection *c)
+{
+    const bool has_unsent = socket_has_unsent(c->fd);
+    const int copy = has_unsent ? fcntl(c->fd, F_DUPFD_CLOEXEC, 0) : -1;
+
+    if (has_unsent && copy < 0) {
+        socket_reset(c->fd);
+    }
+    c->fd = copy;
+    c->lingers = copy >= 0;
+}
+
+/* `*place` is the context pointer that the library stores for each connection. It closes the descriptor afterwards. */
 static void connection_notify_cb(void *ctx, struct MHD_Connection *connection, void **place,
                                  enum MHD_ConnectionNotificationCode event)
 {
     struct http_server *s = ctx;
 
     if (event == MHD_CONNECTION_NOTIFY_CLOSED) {
-        ((struct http_connection *)*place)->fd = -1;
+        linger_if_unsent(*place);
         return;
     }
-    for (unsigned i = 0; i < HTTP_CONNECTIONS_MAX && *place == NULL; i++) {
-        *place = s->connections[i].fd < 0 ? &s->connections[i] : NULL;
-    }
-    assert(*place != NULL); /* the library allows no more connections than there are slots */
+    *place = take_slot(s);
     *(struct http_connection *)*place = (struct http_connection){
         .fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
         .since_ms = uv_now(s->config.loop),
@@ -312,6 +355,7 @@ int http_server_open(const struct http_config *config, struct http_server **out,
         http_server_close(s);
         return status;
     }
+    listener_limit_buffers(&s->listener, SOCKET_BUFFER_BYTES);
     *out = s;
     return 0;
 }
@@ -328,4 +372,9 @@ void http_server_close(struct http_server *s)
     uv_close((uv_handle_t *)&s->again, handle_closed_cb);
     uv_close((uv_handle_t *)&s->idle, handle_closed_cb);
     MHD_stop_daemon(s->daemon);
+    for (unsigned i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
+        if (s->connections[i].lingers) {
+            (void)close(s->connections[i].fd); /* the kernel sends the rest */
+        }
+    }
 }

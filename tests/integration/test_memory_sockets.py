@@ -183,18 +183,57 @@ def a_kernel_that_cannot_unfix_buffers_bounds_them_too() -> None:
         expect_bounded_growth(cluster.nodes[0])
 
 
-@test
-def connections_that_are_older_than_the_limit_count() -> None:
+@contextlib.contextmanager
+def unlimited_node() -> Iterator[Node]:
     need_real_sizes()
     with many_files(), limited(Cluster(1), CGROUP.format(f"max >/sys/fs/cgroup/memory.max; {STAT}; echo max")) as cluster:
-        with contextlib.ExitStack() as stack:
-            node = cluster.nodes[0]
-            for _ in range(1500):
-                stack.enter_context(node.client()).once("PING")
-            expect(sum(receive_buffers(node)) > LIMIT, "the buffers take only %d bytes", sum(receive_buffers(node)))
-            Path(f"/proc/{node.process.pid}/root/sys/fs/cgroup/memory.max").write_text(f"{LIMIT}\n")
-            wait_for(lambda: sum(receive_buffers(node)) < LIMIT - account(node, "used"), what="the buffers to fit")
-            expect(len(receive_buffers(node)) > 500, "only %d connections are left", len(receive_buffers(node)))
+        yield cluster.nodes[0]
+
+
+def set_first_limit(node: Node) -> None:
+    Path(f"/proc/{node.process.pid}/root/sys/fs/cgroup/memory.max").write_text(f"{LIMIT}\n")
+
+
+@test
+def connections_that_are_older_than_the_limit_count() -> None:
+    with unlimited_node() as node, contextlib.ExitStack() as stack:
+        for _ in range(1500):
+            stack.enter_context(node.client()).once("PING")
+        expect(sum(receive_buffers(node)) > LIMIT, "the buffers take only %d bytes", sum(receive_buffers(node)))
+        set_first_limit(node)
+        wait_for(lambda: sum(receive_buffers(node)) < LIMIT - account(node, "used"), what="the buffers to fit")
+        expect(len(receive_buffers(node)) > 500, "only %d connections are left", len(receive_buffers(node)))
+
+
+@test
+def large_buffers_that_are_older_than_the_limit_shrink_and_still_work() -> None:
+    with unlimited_node() as node, contextlib.ExitStack() as stack:
+        def upload() -> int:
+            for client in pool:
+                expect_equal(client.once("SET", "key", b"v" * MIB), "OK", "the reply")
+            return sum(receive_buffers(node))
+
+        pool = [stack.enter_context(node.client()) for _ in range(30)]
+        wait_for(lambda: upload() > LIMIT // 4, what="the kernel to enlarge the buffers")
+        set_first_limit(node)
+        wait_for(lambda: sum(receive_buffers(node)) < LIMIT // 8, what="the buffers to shrink")
+        expect(upload() < LIMIT // 8, "the buffers have grown again")
+
+
+@test
+def unread_answers_of_the_health_port_do_not_pile_up_in_the_kernel() -> None:
+    (port,) = free_ports(1)
+    request = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n"
+    with small_node("--health-port", str(port)), contextlib.ExitStack() as stack:
+        for requests in [(request + b"\r\n") * 200] * 10 + [b"GET /console.css HTTP/1.0\r\n\r\n"] * 600:
+            last = stall(stack, port, requests)
+            last.recv(1, socket.MSG_PEEK)
+        sockets = subprocess.check_output(["ss", "-tnH", "sport", "=", f":{port}"], text=True)
+        unsent = [int(line.split()[2]) for line in sockets.splitlines()]
+        expect(0 < sum(unsent) < 2 * MIB, "%d sockets hold %d bytes", len(unsent), sum(unsent))
+        with last.makefile("rb") as answer:
+            head, _, body = answer.read().partition(b"\r\n\r\n")
+        expect(b"Content-Length: %d" % len(body) in head.splitlines(), "a late reader got %d bytes of %r", len(body), head)
 
 
 @test

@@ -38,6 +38,8 @@ struct config_member {
 
 /* A node has at most this many groups, since each costs memory and connections. */
 #define CONFIG_GROUPS_MAX 16u
+/* The clients of sentinel-port may always keep this part of the memory. */
+#define CONFIG_SENTINEL_PART 16u
 
 struct config_group {
     char name[CONFIG_REGION_MAX + 1]; /* "": the cluster has no regions, and one group */

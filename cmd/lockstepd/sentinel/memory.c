@@ -8,7 +8,6 @@
 
 #define ORDINARY_BYTES 2560u
 #define ORDINARY_TLS_BYTES (24u * 1024)
-#define MEMORY_PART 16u
 #define SUBSCRIPTION_BYTES 320u /* about the most that one takes */
 /* While the node's memory is short, a connection may hold this much more than an ordinary one. */
 #define REPLY_BYTES 8192u
@@ -38,7 +37,8 @@ void sentinel_limit_memory(const struct sentinel *s)
 {
     const struct server_stats stats = stats_of(s);
 
-    server_set_memory_max(s->server, s->config->memory_bytes / MEMORY_PART + stats.current * ordinary_bytes(s));
+    server_set_memory_max(s->server,
+                          s->config->memory_bytes / CONFIG_SENTINEL_PART + stats.current * ordinary_bytes(s));
     server_limit_sockets(s->server, s->config->socket_memory_bytes / 4, s->config->socket_used_bytes / 4);
     node_config(s->node)->sentinel_sockets = stats.sockets;
     node_config(s->node)->sentinel_promised_bytes = stats.promised_bytes;
@@ -52,14 +52,14 @@ static uint64_t taken_bytes(const struct sentinel *s)
 bool sentinel_is_full(const struct sentinel *s)
 {
     return (account_free(s->config->account) == 0 || s->config->socket_lacking_bytes != 0) &&
-           taken_bytes(s) > s->config->memory_bytes / MEMORY_PART;
+           taken_bytes(s) > s->config->memory_bytes / CONFIG_SENTINEL_PART;
 }
 
 /* Idle clients must not take the room that the input of the node's other clients needs. */
 static void close_newest(const struct sentinel *s)
 {
-    const uint64_t aim =
-        max_u64(saturating_sub(taken_bytes(s), s->config->socket_lacking_bytes), s->config->memory_bytes / MEMORY_PART);
+    const uint64_t aim = max_u64(saturating_sub(taken_bytes(s), s->config->socket_lacking_bytes),
+                                 s->config->memory_bytes / CONFIG_SENTINEL_PART);
 
     if (taken_bytes(s) <= aim) {
         return;

@@ -475,7 +475,7 @@ static uint64_t clients_left_beside_input(const struct node_memory *m)
     }
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
     /* The Sentinel port gives way first. */
-    const uint64_t kept = input - saturating_sub(c->sentinel_promised_bytes, m->budget.bytes / 16);
+    const uint64_t kept = input - saturating_sub(c->sentinel_promised_bytes, m->budget.bytes / CONFIG_SENTINEL_PART);
     const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + kept));
 
     c->socket_lacking_bytes = saturating_sub(input + idle + m->budget.bytes / 32, left);
