@@ -205,7 +205,8 @@ enum replica_arrival {
 /* Flow control that the replicas of one process share (entries/window.h). Starts as zeros. */
 struct replica_windows {
     /* public */
-    uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
+    uint64_t bytes;        /* the most that all groups together have in flight to one node; 0: no limit */
+    uint64_t memory_bytes; /* of the process: once it grows, a snapshot that was too large is tried again */
     /* False if a follower has no memory to store so many bytes of entries, or to apply this unchecked one
      * (entries/declined.h). A node that `leads` applies it anyway. Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);

@@ -104,6 +104,19 @@ void fetch_stop(struct replica *r)
     arm(r);
 }
 
+static uint64_t memory_bytes(const struct replica *r)
+{
+    return r->config.windows != NULL ? r->config.windows->memory_bytes : 0;
+}
+
+bool fetch_is_too_large(struct replica *r, uint64_t file_bytes)
+{
+    const struct fetch_limit *limit = &r->fetch.limit;
+
+    return limit->file_bytes != 0 && file_bytes >= limit->file_bytes && replica_now_us(r) < limit->until_us &&
+           memory_bytes(r) <= limit->memory_bytes;
+}
+
 static void note_too_large(struct replica *r)
 {
     struct fetch_limit *limit = &r->fetch.limit;
@@ -112,6 +125,7 @@ static void note_too_large(struct replica *r)
     limit->pause_us = pause_us < LIMIT_MAX_US ? pause_us : LIMIT_MAX_US;
     limit->until_us = replica_now_us(r) + limit->pause_us;
     limit->file_bytes = r->fetch.file_bytes;
+    limit->memory_bytes = memory_bytes(r);
 }
 
 void replica_fetch_installed(struct replica *r, enum message_refusal why, bool dataset_is_bad)

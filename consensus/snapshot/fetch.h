@@ -20,7 +20,8 @@ enum fetch_phase {
 /* After a file could not be loaded for lack of memory, files of its size are refused for a while, before they are
  * transferred. */
 struct fetch_limit {
-    uint64_t file_bytes; /* the size of that file, or 0 if there is no limit */
+    uint64_t memory_bytes; /* replica_windows.memory_bytes at that time */
+    uint64_t file_bytes;   /* the size of that file, or 0 if there is no limit */
     uint64_t until_us, pause_us;
 };
 
@@ -75,6 +76,8 @@ void fetch_begin(struct replica *r, const struct replica_peer *peer, const struc
                  const struct snapshot_meta *meta);
 /* Abort the current fetch. */
 void fetch_stop(struct replica *r);
+/* True if a file of this size was recently too large for the memory that this node has. */
+bool fetch_is_too_large(struct replica *r, uint64_t file_bytes);
 /* Continue to fetch the same file from another peer. */
 void fetch_switch_peer(struct replica *r, const struct replica_peer *peer);
 /* Tell `to` why the file is refused, or that it is here if `why` is 0. `index` is for MESSAGE_REFUSED_OTHER. */

@@ -11,14 +11,6 @@
 /* If the sender delivers nothing for this many election timeouts, this node may switch to another snapshot. */
 #define SILENT_TIMEOUTS 4u
 
-/* True if a file of this size was recently too large for this node's memory. */
-static bool is_too_large(struct replica *r, uint64_t file_bytes)
-{
-    const struct fetch_limit *limit = &r->fetch.limit;
-
-    return limit->file_bytes != 0 && file_bytes >= limit->file_bytes && replica_now_us(r) < limit->until_us;
-}
-
 /* Returns the reason why this node can't use a snapshot with this header, or 0 if it can. */
 static enum message_refusal check_offer(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes)
 {
@@ -38,7 +30,7 @@ static enum message_refusal check_offer(struct replica *r, const struct snapshot
     if (memcmp(meta->file_id, r->fetch.bad_id, sizeof meta->file_id) == 0) {
         return MESSAGE_REFUSED_DATASET;
     }
-    return is_too_large(r, file_bytes) ? MESSAGE_REFUSED_NO_SPACE : (enum message_refusal)0;
+    return fetch_is_too_large(r, file_bytes) ? MESSAGE_REFUSED_NO_SPACE : (enum message_refusal)0;
 }
 
 /* True if this file fits on the disk. `stopped` is the size of the file that was being fetched until now, and is being

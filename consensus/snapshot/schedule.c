@@ -38,6 +38,7 @@
 #define FULL_PAUSE_TIMES 10u
 
 #define AGE_TIMES 20u
+#define SMALLER_PART 16u
 
 /* The dataset counts as shrunk if its peak exceeds SHRUNK_TIMES * its present size + SHRUNK_BYTES. */
 #define SHRUNK_TIMES 4u
@@ -240,7 +241,8 @@ void replica_schedule_applied(struct replica *r)
 static void note_view(struct replica *r)
 {
     replica_schedule_applied(r);
-    r->schedule.next = (struct restart_cost){.dataset_peak = r->schedule.dataset, .replay_from = r->schedule.replay};
+    r->schedule.next = (struct restart_cost){
+        .dataset = r->schedule.dataset, .dataset_peak = r->schedule.dataset, .replay_from = r->schedule.replay};
 }
 
 void replica_schedule_taken(struct replica *r)
@@ -252,6 +254,11 @@ void replica_schedule_loaded(struct replica *r)
 {
     note_view(r);
     replica_schedule_taken(r);
+}
+
+bool replica_schedule_would_shrink(const struct replica *r)
+{
+    return r->schedule.dataset < r->schedule.newest.dataset - r->schedule.newest.dataset / SMALLER_PART;
 }
 
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)

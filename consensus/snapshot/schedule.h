@@ -15,6 +15,7 @@ struct peer_schedule {
 
 /* The cost of a restart from one snapshot. */
 struct restart_cost {
+    uint64_t dataset;      /* the size of the dataset in the snapshot */
     uint64_t dataset_peak; /* peak size of the dataset since the snapshot began */
     uint64_t replay_from;  /* the state machine's replay_bytes when the snapshot began */
 };
@@ -42,6 +43,8 @@ void replica_schedule_applied(struct replica *r);
 void replica_schedule_taken(struct replica *r);
 /* Call when the dataset has been loaded from the newest snapshot. */
 void replica_schedule_loaded(struct replica *r);
+/* True if a new snapshot would be clearly smaller than the newest. */
+bool replica_schedule_would_shrink(const struct replica *r);
 /* True if a snapshot should begin now. Call it once per loop iteration. */
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us);
 void replica_schedule_info(const struct replica *r, struct replica_info *info);

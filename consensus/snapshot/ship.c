@@ -323,8 +323,9 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
     }
     replica_print(r, 0, "node %llu refuses the snapshot of index %llu: %s", (unsigned long long)peer->id,
                   (unsigned long long)ship->file.index, texts[refused->why]);
-    if (refused->why == MESSAGE_REFUSED_DATASET) {
-        want_snapshot(r, 0); /* take a new snapshot: the data in memory may be intact */
+    if (refused->why == MESSAGE_REFUSED_DATASET ||
+        (refused->why == MESSAGE_REFUSED_NO_SPACE && replica_schedule_would_shrink(r))) {
+        want_snapshot(r, 0); /* the data in memory may be intact, or fit */
     }
     end_sending(ship, SHIP_REFUSED, ship->file.index);
 }

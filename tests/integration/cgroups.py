@@ -20,6 +20,15 @@ def own_cgroup() -> tuple[Path, str]:
     return Path("/sys/fs/cgroup" + paths.get("", "")), "memory.max"
 
 
+def cgroup_of(node_id: int, shard: str) -> Path:
+    return own_cgroup()[0] / f"lockstep-test-{os.getpid()}-{shard}-{node_id}"
+
+
+def resize(node_id: int, mib: int, shard: str = "first") -> None:
+    with open(cgroup_of(node_id, shard) / own_cgroup()[1], "r+") as file:
+        file.write(str(mib * MIB))
+
+
 def is_removed(cgroup: Path) -> bool:
     with contextlib.suppress(OSError):
         cgroup.rmdir()
@@ -29,14 +38,12 @@ def is_removed(cgroup: Path) -> bool:
 @contextlib.contextmanager
 def memory_cgroups(mib: list[int], shard: str = "first") -> Iterator[str]:
     """Gives a wrapper for `limited` that puts each node under its limit, by the order of their ids."""
-    parent, limit = own_cgroup()
-    cgroups = [parent / f"lockstep-test-{os.getpid()}-{shard}-{i + 1}" for i in range(len(mib))]
+    cgroups = [cgroup_of(i + 1, shard) for i in range(len(mib))]
     try:
         try:
-            for cgroup, size in zip(cgroups, mib, strict=True):
+            for i, cgroup in enumerate(cgroups):
                 cgroup.mkdir()
-                with open(cgroup / limit, "r+") as file:
-                    file.write(str(size * MIB))
+                resize(i + 1, mib[i], shard)
         except OSError as error:
             raise Skip(f"the system does not let this user make a memory cgroup ({error.strerror})") from error
         cases = "".join(f'*"/node-{i + 1} "*) echo $$ >"{cgroup}/cgroup.procs";; ' for i, cgroup in enumerate(cgroups))

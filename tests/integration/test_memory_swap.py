@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import privileges
-from cgroups import memory_cgroups
+from cgroups import memory_cgroups, resize
 from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_backup import addr, run
@@ -289,30 +289,57 @@ def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
         wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
 
 
-@test
-def a_voter_that_restarts_with_too_little_memory_stays_up_until_the_data_fits() -> None:
-    """First its own log is too much for it, and then the leader's snapshot."""
+@contextlib.contextmanager
+def voter_to_be_lowered() -> Iterator[tuple[Node, Node]]:
+    """Gives the leader and another voter."""
     need_real_sizes()
     if len(Path("/proc/swaps").read_text().splitlines()) > 1:
         raise Skip("the system has swap space, so a voter may pass its limit")
-    with memory_cgroups([2048, 2048, 96]) as wrapper, Cluster(3, flags=FLAGS) as cluster:
-        small = cluster.nodes[2]
-        if cluster.leader() is small:
+    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=FLAGS), wrapper) as cluster:
+        if cluster.leader() is cluster.nodes[2]:
             run("transfer", 1, "--addr", addr(cluster))
-        leader = cluster.leader()
-        write_small_keys(leader)
-        cluster.wait_converged()
-        limited(cluster, wrapper)
-        for _ in range(2):
+        yield cluster.leader(), cluster.nodes[2]
+
+
+@test
+def a_voter_gives_up_a_snapshot_that_would_end_it_until_the_advice_is_followed() -> None:
+    def delete_keys() -> None:
+        for batch in range(800):
+            leader.call("DEL", *[f"key:{batch}:{i}" for i in range(1000)])
+
+    with voter_to_be_lowered() as (leader, small):
+        for follow_advice in lambda: resize(small.id, 2048), delete_keys:
             small.stop()
+            resize(small.id, 96)
+            write_small_keys(leader)
+            leader.call("LOCKSTEP", "SNAPSHOT", "TAKE")
             small.start().wait_up()
-            wait_for(lambda: "can't be loaded" in small.log_text(), timeout=TIMEOUT_S, what="a snapshot to be given up",
+            wait_for(lambda: "can't be loaded" in small.log_text(), what="the snapshot to be given up",
                      check=small.check_alive)
             wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
             expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the small voter")
-        leader.call("FLUSHALL")
-        expect_same_content(cluster)
-        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
+            follow_advice()
+            wait_for(lambda: small.log_text().count("fetching the snapshot") > 1, timeout=50, what="an early retry")
+            wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end")
+            expect_same_content(leader.cluster)
+            leader.call("FLUSHALL")
+            leader.cluster.wait_converged()
+            small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+
+
+@test
+def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        for key in range(260):
+            leader.call("SETRANGE", key, 500000, "x")
+        leader.cluster.wait_converged()
+        resize(small.id, account(small, "used") // MIB + 6)
+        wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
+        for key in range(100):
+            leader.call("DEL", key)
+        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
+        expect_same_content(leader.cluster)
+        expect("fetching the snapshot" not in small.log_text(), "the voter has fetched a snapshot")
 
 
 @test

@@ -129,8 +129,9 @@ static void warn_of_small_node(struct finder *f, const struct state_node *node)
     struct warning *w = add(f, WARNING_NORMAL, "node-memory", node->id);
 
     title(w, "The data is too large for the memory of node %s.", node->name.text);
-    explain(w, "Before its memory is full, the node stops applying the log, and forwards reads. It takes a snapshot "
-               "once the data fits again. A leader can't stop, so the system may end it.");
+    explain(w,
+            "It loads no snapshot that would fill it, and forwards reads until one fits. A learner also stops applying "
+            "the log in time. A voter goes on, so the system may end it.");
     step(w, "Give it as much memory as the other nodes have, or delete keys.", NULL, NULL);
 }
 

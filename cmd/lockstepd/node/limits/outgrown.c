@@ -9,18 +9,20 @@
 #define TRANSFER_BYTES ((uint64_t)20 * 1024 * 1024)
 /* What a load may add between two checks. */
 #define LOAD_MARGIN_BYTES ((uint64_t)6 * 1024 * 1024)
-#define VOTER_MARGIN_BYTES ((uint64_t)12 * 1024 * 1024)
+/* With less than this left, a node warns that the system may end it. With less than the second, that is sure. */
+#define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
+#define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
 #define UNMEASURED_BYTES ((uint64_t)256 * 1024)
 
-/* True if the limit of the data takes no account of this node's memory. */
-static bool votes_nowhere(const struct node_memory *m)
+/* True if the limit of the data takes no account of this node's memory, and no option overrules that memory. */
+static bool is_bound_learner(const struct node_memory *m)
 {
     bool votes = false;
 
     for (unsigned i = 0; i < node_groups(m->node) && !votes; i++) {
         votes = replica_is_voter(group_replica(node_group(m->node, i)));
     }
-    return !votes;
+    return !votes && m->account.fatal_bytes != 0;
 }
 
 /* Returns the size above which the data is more than this node allows as a voter, grace included. */
@@ -40,20 +42,21 @@ static uint64_t data_bytes(const struct node_memory *m)
     return bytes;
 }
 
-static bool is_bound(const struct node_memory *m, bool is_learner)
-{
-    return m->account.fatal_bytes != 0 && (is_learner || m->budget.kills);
-}
-
-/* Returns the memory up to which an outgrown node applies entries. The rest is for fetching a snapshot, and at a
- * learner for its next start, which reads a whole segment of the log beside the data. */
-static uint64_t ceiling(const struct node_memory *m, bool is_learner)
+/* Returns the memory up to which an outgrown learner applies entries. The rest is for fetching a snapshot, or for its
+ * next start, which reads a whole segment of the log beside the data. */
+static uint64_t ceiling(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
     const uint64_t segment = max_u64(c->wal_segment_bytes, c->entry_bytes_max);
     const uint64_t margin = max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment + LOAD_MARGIN_BYTES));
 
-    return m->budget.bytes - min_u64(is_learner ? margin : VOTER_MARGIN_BYTES, m->budget.bytes / 2);
+    return m->budget.bytes - min_u64(margin, m->budget.bytes / 2);
+}
+
+/* True if the system ends this process before it has grown by `bytes`. */
+static bool is_killed_within(struct node_memory *m, uint64_t bytes)
+{
+    return m->budget.kills && !account_reserve_below(&m->account, bytes, m->budget.bytes);
 }
 
 static void note(struct node_memory *m, bool is_outgrown)
@@ -70,15 +73,14 @@ bool outgrown_can_apply(struct node_memory *m)
     struct outgrown *o = &m->buffers.outgrown;
     const uint64_t bytes = data_bytes(m);
 
-    if (bytes <= max_u64(voter_bytes(m), o->fitting_bytes)) {
+    if (bytes <= max_u64(voter_bytes(m), o->measured_bytes + UNMEASURED_BYTES)) {
         return true;
     }
-    const bool is_learner = votes_nowhere(m);
-    if (is_bound(m, is_learner) && !account_reserve_below(&m->account, 0, ceiling(m, is_learner))) {
-        note(m, true);
+    if (is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) {
         return false;
     }
-    o->fitting_bytes = bytes + UNMEASURED_BYTES;
+    o->measured_bytes = bytes;
+    note(m, o->is_outgrown || is_killed_within(m, WARNING_MARGIN_BYTES)); /* the next tick may come too late */
     return true;
 }
 
@@ -87,17 +89,18 @@ bool outgrown_can_apply(struct node_memory *m)
 bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
-    const bool is_learner = !is_start && votes_nowhere(m);
-    const uint64_t most = is_learner ? max_u64(ceiling(m, true) + READER_BYTES, voter_bytes(m) + TRANSFER_BYTES)
-                                     : saturating_sub(m->budget.bytes, LOAD_MARGIN_BYTES);
 
-    return !is_bound(m, is_learner) || account_reserve_below(&m->account, 0, most);
+    if (is_start || !is_bound_learner(m)) {
+        return !is_killed_within(m, LAST_MARGIN_BYTES);
+    }
+    return account_reserve_below(&m->account, 0, max_u64(ceiling(m) + READER_BYTES, voter_bytes(m) + TRANSFER_BYTES));
 }
 
 void outgrown_tick(struct node_memory *m)
 {
     struct outgrown *o = &m->buffers.outgrown;
-    bool is_outgrown = votes_nowhere(m) && is_bound(m, true) && data_bytes(m) > voter_bytes(m);
+    bool is_outgrown =
+        data_bytes(m) > voter_bytes(m) && (is_bound_learner(m) || is_killed_within(m, WARNING_MARGIN_BYTES));
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct replica *replica = group_replica(node_group(m->node, i));
@@ -106,6 +109,6 @@ void outgrown_tick(struct node_memory *m)
         replica_info(replica, &info);
         is_outgrown = is_outgrown || info.snapshot_is_too_large || (o->is_outgrown && replica_lacks_dataset(replica));
     }
-    o->fitting_bytes = 0;
-    note(m, is_outgrown || !outgrown_can_apply(m));
+    o->measured_bytes = 0;
+    note(m, is_outgrown);
 }
