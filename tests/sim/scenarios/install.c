@@ -3,6 +3,7 @@
 #include "tests/sim/sim_settings.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Shipping resumed at least `resumed` times. Only what was in flight when a connection broke may have been sent twice.
@@ -280,6 +281,23 @@ static void install_too_large(struct sim_cluster *cluster)
     install_expect_installed(cluster, follower);
 }
 
+/* Too few keys are deleted for a snapshot to be due, but enough for the receiver's memory. */
+static void install_shrunk(struct sim_cluster *cluster)
+{
+    install_configure(cluster, 0);
+    const unsigned follower = install_crash_follower(cluster);
+
+    cluster->nodes[follower].group->process->memory_bytes = 500 * KIB;
+    sim_node_start(&cluster->nodes[follower]);
+    install_expect_received(cluster, follower, 1000 * KIB);
+    for (unsigned i = 0; i < 50; i++) {
+        char key[24];
+        (void)snprintf(key, sizeof key, "fill:%u", i);
+        step_require(cluster, step_try_del(cluster, key), "a key is deleted");
+    }
+    install_expect_installed(cluster, follower);
+}
+
 /* The receiver's disk is much slower than the network. The sender must send no piece that the receiver has no room
  * for. */
 static void install_slow(struct sim_cluster *cluster)
@@ -417,6 +435,7 @@ const struct sim_scenario sim_scenarios_install[] = {
      install_full_own},
     {"install-too-large", "the receiver has too little memory: the snapshot is transferred once", 3, 0,
      install_too_large},
+    {"install-shrunk", "the same, but keys are deleted: the leader takes a smaller snapshot", 3, 0, install_shrunk},
     {"install-join", "a new node joins, far behind the log", 3, 1, install_join},
     {0},
 };

@@ -166,7 +166,6 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
     }
     b->check_ms = now_ms + CHECK_MS;
     outgrown_tick(m);
-    m->windows.memory_bytes = m->budget.bytes;
     const uint64_t most = traffic_bytes_max(m->budget.n_groups);
     const bool is_small = m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART < most;
     const char *why = is_small ? why_not_swapped(m, most) : NULL;

@@ -151,7 +151,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     find_own_bound(m);
     tiering_init(&m->tiering, c, &m->budget, m->members.own.bytes * n_groups);
     m->members.own.tier_bytes = m->members.stored_tier_bytes = m->tiering.capacity_bytes;
-    c->memory_bytes = m->budget.bytes;
+    c->memory_bytes = m->windows.memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
     c->maxmemory_safe = m->members.own.bytes;
     set_default(m);
@@ -534,7 +534,7 @@ void node_memory_resize(struct node_memory *m, uint64_t now_ms)
     }
     m->refresh_ms = now_ms + REFRESH_MS;
     if (machine_memory_refresh(&m->budget, "")) {
-        node_config(m->node)->memory_bytes = m->budget.bytes;
+        node_config(m->node)->memory_bytes = m->windows.memory_bytes = m->budget.bytes;
         renew_bounds(m);
     }
 }
