@@ -343,6 +343,21 @@ def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
 
 
 @test
+def a_voter_whose_snapshot_leaves_no_memory_for_its_log_says_so() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        for key in range(260):
+            leader.call("SETRANGE", key, 500000, "x")
+        leader.cluster.wait_converged()
+        small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        used = account(small, "used") // MIB
+        small.stop()
+        resize(small.id, used + 15)
+        small.start()
+        wait_for(lambda: "the data is too large for the memory" in small.log_text(), what="the advice")
+        small.kill()
+
+
+@test
 def a_higher_limit_of_the_address_space_rules_swapping_out() -> None:
     need_real_sizes()
     wrapper = 'case " $* " in *"/node-3 "*) ulimit -d 92000; ulimit -v 122000;; esac; exec'

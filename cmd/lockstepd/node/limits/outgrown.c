@@ -9,7 +9,7 @@
 #define TRANSFER_BYTES ((uint64_t)20 * 1024 * 1024)
 /* What a load may add between two checks. */
 #define LOAD_MARGIN_BYTES ((uint64_t)6 * 1024 * 1024)
-/* With less than this left, a node warns that the system may end it. With less than the second, that is sure. */
+/* With less than this left, a node warns that the system may end it. With less than the second, it gives up a load. */
 #define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
 #define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
 #define UNMEASURED_BYTES ((uint64_t)256 * 1024)
@@ -90,6 +90,10 @@ bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
 
+    if (is_start) { /* a segment of the log is read next, in the place of the reader's buffers */
+        const uint64_t next = saturating_sub(node_config(m->node)->wal_segment_bytes, READER_BYTES);
+        note(m, m->buffers.outgrown.is_outgrown || is_killed_within(m, next + LAST_MARGIN_BYTES));
+    }
     if (is_start || !is_bound_learner(m)) {
         return !is_killed_within(m, LAST_MARGIN_BYTES);
     }
