@@ -132,7 +132,10 @@ static void warn_of_small_node(struct finder *f, const struct state_node *node)
     explain(w,
             "It loads no snapshot that would fill it, and forwards reads until one fits. A learner also stops applying "
             "the log in time. A voter goes on, so the system may end it.");
-    step(w, "Give it as much memory as the other nodes have, or delete at least a sixteenth of the data.", NULL, NULL);
+    step(w,
+         "Give it as much memory as the other nodes have, or delete keys until the data fits. It tries again "
+         "whenever the data has shrunk by a sixteenth.",
+         NULL, NULL);
 }
 
 void finder_check_entries(struct finder *f, const struct state_node *node, uint64_t troubles)
