@@ -5,17 +5,18 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/swappable.h"
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
-/* Grow a scratch buffer without keeping its contents. */
+/* Grow a scratch buffer without keeping its contents. The dataset is loaded, and may leave no memory for a segment. */
 static bool scratch(uint8_t **buf, size_t *cap, size_t need)
 {
     if (need <= *cap) {
         return true;
     }
-    uint8_t *grown = aligned_alloc(ENV_BLOCK, need);
+    uint8_t *grown = swappable_aligned_alloc(ENV_BLOCK, need);
     if (grown == NULL) {
         return false;
     }

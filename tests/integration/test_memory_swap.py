@@ -290,12 +290,12 @@ def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
 
 
 @contextlib.contextmanager
-def voter_to_be_lowered(*flags: str) -> Iterator[tuple[Node, Node]]:
+def voter_to_be_lowered() -> Iterator[tuple[Node, Node]]:
     """Gives the leader and another voter."""
     need_real_sizes()
     if len(Path("/proc/swaps").read_text().splitlines()) > 1:
         raise Skip("the system has swap space, so a voter may pass its limit")
-    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=[*FLAGS, *flags]), wrapper) as cluster:
+    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=FLAGS), wrapper) as cluster:
         if cluster.leader() is cluster.nodes[2]:
             run("transfer", 1, "--addr", addr(cluster))
         yield cluster.leader(), cluster.nodes[2]
@@ -343,18 +343,19 @@ def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
 
 
 @test
-def a_voter_whose_snapshot_leaves_no_memory_for_its_log_says_so() -> None:
-    with voter_to_be_lowered("--max-entry-size", "48mb") as (leader, small):
-        for key in range(260):
-            leader.call("SETRANGE", key, 500000, "x")
-        leader.cluster.wait_converged()
-        small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
-        used = account(small, "used") // MIB
-        small.stop()
-        resize(small.id, used + 30)
-        small.start()
-        wait_for(lambda: "the data is too large for the memory" in small.log_text(), what="the advice")
-        small.kill()
+def a_full_node_starts_again_although_a_segment_of_its_log_does_not_fit() -> None:
+    need_swap()
+    cluster = Cluster(1, flags=[*FLAGS, "--max-entry-size", "64mb"])
+    with memory_cgroups([128]) as wrapper, limited(cluster, wrapper):
+        node = cluster.nodes[0]
+        for key in range(125):
+            node.call("SETRANGE", key, 500000, "x")
+        node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        node.call("SET", "logged", "yes")
+        node.kill()
+        node.start().wait_up()
+        expect_equal((node.call("DBSIZE"), node.call("GET", "logged")), (126, b"yes"), "the data")
+        expect_swapped(node)
 
 
 @test

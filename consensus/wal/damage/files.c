@@ -5,9 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
+#include "base/swappable.h"
 #include "consensus/wal/recovery.h"
 
 #define READ_TRIES 3u
+/* A direct read pins its buffer, so the system can't write that much of a swapped one out. */
+#define READ_BYTES_MAX ((size_t)2 * 1024 * 1024)
 #define BAD_BLOCKS_MAX 64u
 
 static enum env_status read_block(struct env *env, struct env_file *file, uint64_t offset, uint8_t *block)
@@ -22,9 +26,12 @@ static enum env_status read_block(struct env *env, struct env_file *file, uint64
 
 enum env_status wal_file_read(struct env *env, struct env_file *file, uint64_t offset, uint8_t *buf, size_t len)
 {
-    enum env_status status = env->ops->read_sync(env, file, offset, buf, len);
+    enum env_status status = ENV_OK;
     size_t bad = 0;
 
+    for (size_t at = 0; at < len && status == ENV_OK; at += READ_BYTES_MAX) {
+        status = env->ops->read_sync(env, file, offset + at, buf + at, min_u64(len - at, READ_BYTES_MAX));
+    }
     if (status != ENV_IO) {
         return status;
     }
@@ -127,7 +134,7 @@ enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint
     *image =
         (struct wal_image){.size = size > from ? size - from : 0, .generation = file->generation, .salt = file->salt};
     const size_t len = wal_round_block(image->size > 0 ? image->size : 1);
-    image->bytes = aligned_alloc(ENV_BLOCK, len);
+    image->bytes = swappable_aligned_alloc(ENV_BLOCK, len);
     status = image->bytes == NULL ? ENV_NO_MEMORY : wal_file_read(env, handle, from, image->bytes, len);
     env->ops->close(env, handle);
     if (status != ENV_OK) {

@@ -42,17 +42,13 @@ static uint64_t data_bytes(const struct node_memory *m)
     return bytes;
 }
 
-static uint64_t segment_bytes(const struct node_memory *m)
-{
-    return max_u64(node_config(m->node)->wal_segment_bytes, node_config(m->node)->entry_bytes_max);
-}
-
 /* Returns the memory up to which an outgrown learner applies entries. The rest is for fetching a snapshot, or for its
  * next start, which reads a whole segment of the log beside the data. */
 static uint64_t ceiling(const struct node_memory *m)
 {
-    const uint64_t margin =
-        max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment_bytes(m) + LOAD_MARGIN_BYTES));
+    const struct config *c = node_config(m->node);
+    const uint64_t segment = max_u64(c->wal_segment_bytes, c->entry_bytes_max);
+    const uint64_t margin = max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment + LOAD_MARGIN_BYTES));
 
     return m->budget.bytes - min_u64(margin, m->budget.bytes / 2);
 }
@@ -94,10 +90,6 @@ bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
 
-    if (is_start) { /* a segment of the log is read next, in the place of the reader's buffers */
-        const uint64_t next = saturating_sub(segment_bytes(m), READER_BYTES);
-        note(m, m->buffers.outgrown.is_outgrown || is_killed_within(m, next + LAST_MARGIN_BYTES));
-    }
     if (is_start || !is_bound_learner(m)) {
         return !is_killed_within(m, LAST_MARGIN_BYTES);
     }
