@@ -48,7 +48,8 @@ def copies_of_a_sorted_set_still_fit_when_a_snapshot_is_loaded():
             expect(replies[:8] == [1] * 8 and is_oom(replies[-1]), "the replies are %.200r", replies)
         node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
         node.restart()
-        expect_equal(cluster.leader().call("DBSIZE"), 1 + replies.count(1), "the keys")
+        leader = cluster.wait_leader(timeout=180)  # it builds eight million members
+        expect_equal(leader.call("DBSIZE"), 1 + replies.count(1), "the keys")
 
 
 @test

@@ -117,7 +117,8 @@ void routed_retry(struct routed *r, const char *error)
     r->at_ms = now_ms + 1 + (waited_ms / 4 < RETRY_MS_MAX ? waited_ms / 4 : RETRY_MS_MAX);
     if ((r->input.deadline_ms != 0 ? now_ms > r->input.deadline_ms : waited_ms > router_timeout_ms(router)) ||
         router_is_retired(router)) {
-        routed_finish(r, EXEC_REFUSED, error);
+        /* A coordinator would have taken keys in several shards, so they are no error of the client. */
+        routed_finish(r, EXEC_REFUSED, r->outcome == EXEC_SEVERAL_SHARDS ? ERROR_SHARD_DOWN : error);
     } else if (r->state != ROUTED_QUEUED) {
         routed_set_state(r, ROUTED_QUEUED);
     }
