@@ -174,7 +174,7 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
         const struct config *c = node_config(m->node);
         node_log(m->node, 2,
                  "this node can't swap large entries (%s), so writes that it could not hold are refused, and a start "
-                 "needs %llu MB of memory beside the data. If the system ends it, remove that cause or give it more",
+                 "needs over %llu MB beside the data. If the system ends it, remove that cause or give it more",
                  why, (unsigned long long)(max_u64(c->wal_segment_bytes, c->entry_bytes_max) >> 20));
     }
     m->account.swaps = is_small && why == NULL;
