@@ -207,10 +207,12 @@ struct replica_windows {
     /* public */
     uint64_t bytes;        /* the most that all groups together have in flight to one node; 0: no limit */
     uint64_t memory_bytes; /* of the process: once it grows, a snapshot that was too large is tried again */
-    /* False if a follower has no memory to store so many bytes of entries, or to apply this unchecked one
-     * (entries/declined.h). A node that `leads` applies it anyway. Optional. */
+    /* False if there is no memory to store so many bytes of entries, or to apply this unchecked one
+     * (entries/declined.h). `data` is NULL until the entry has been read from the log. Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
     bool (*can_apply)(void *ctx, const void *data, size_t len, bool leads);
+    /* False if the datasets leave no memory for buffers of so many bytes. Optional. */
+    bool (*can_buffer)(void *ctx, uint64_t bytes);
     /* False if there is no memory to go on loading a snapshot. Optional. */
     bool (*can_load)(void *ctx, bool is_start);
     void *ctx;

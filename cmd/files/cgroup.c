@@ -10,6 +10,8 @@
 #include "base/text.h"
 
 #define PATH_BYTES 4096u
+/* Version 1 shows a number above this if there is no limit. */
+#define UNLIMITED_BYTES (UINT64_C(1) << 62)
 
 /* Returns the limit to assume if a file can't be opened. A process that is out of descriptors must not conclude that it
  * has no limit. */
@@ -113,32 +115,85 @@ uint64_t cgroup_memory_bytes(const char *root)
     return limit_of_process(root, "memory", memory_of);
 }
 
-/* memory.stat has a line for sockets, but it may lag by many MB on a machine with many cores. memory.current does not
- * lag, so the result is what the other lines leave of it. */
-uint64_t cgroup_kernel_bytes(const char *directory)
+/* Returns the sum of the lines of memory.stat that begin with these names, or UINT64_MAX if one is missing. */
+static uint64_t sum_stat(const char *directory, const char *const names[], unsigned n)
 {
-    static const char *const others[] = {"anon ", "file ", "slab_reclaimable "};
-    char path[CGROUP_PATH_BYTES + 16], line[128];
-    const uint64_t before = read_number(directory, "memory.current", 0);
-    uint64_t explained = 0;
+    char path[PATH_BYTES + 16], line[128];
+    uint64_t sum = 0;
     unsigned n_found = 0;
 
     (void)snprintf(path, sizeof path, "%s/memory.stat", directory);
-    FILE *file = before != 0 && before != UINT64_MAX ? fopen(path, "re") : NULL;
+    FILE *file = fopen(path, "re");
     if (file == NULL) {
         return UINT64_MAX;
     }
-    while (n_found < 3 && fgets(line, sizeof line, file) != NULL) {
-        for (unsigned i = 0; i < 3; i++) {
-            if (text_starts_with(line, others[i])) {
-                explained += strtoull(line + strlen(others[i]), NULL, 10);
+    while (n_found < n && fgets(line, sizeof line, file) != NULL) {
+        for (unsigned i = 0; i < n; i++) {
+            if (text_starts_with(line, names[i])) {
+                sum += strtoull(line + strlen(names[i]), NULL, 10);
                 n_found++;
             }
         }
     }
     (void)fclose(file);
+    return n_found == n ? sum : UINT64_MAX;
+}
+
+/* The next two functions return at least 1, since 0 stands for a limit that can't be read now. */
+static uint64_t memory_left_of(const char *directory)
+{
+    static const char *const v2[] = {"anon ", "shmem "}, *const v1[] = {"total_rss ", "total_shmem "};
+    const uint64_t limit = memory_of(directory);
+
+    if (limit == 0 || limit > UNLIMITED_BYTES) {
+        return UINT64_MAX;
+    }
+    uint64_t used = sum_stat(directory, v2, 2);
+    used = used != UINT64_MAX ? used : sum_stat(directory, v1, 2);
+    return used != UINT64_MAX ? max_u64(saturating_sub(limit, used), 1) : UINT64_MAX;
+}
+
+static uint64_t swap_left_of(const char *directory)
+{
+    static const char *const swapped[] = {"total_swap "};
+    uint64_t limit = read_number(directory, "memory.swap.max", 0), used = 0;
+
+    if (limit != UINT64_MAX) {
+        used = read_number(directory, "memory.swap.current", 0);
+    } else if (read_number(directory, "memory.swappiness", 0) == 0) { /* version 1 from here on */
+        limit = 0;
+    } else if ((limit = read_number(directory, "memory.memsw.limit_in_bytes", 0)) <= UNLIMITED_BYTES) {
+        limit = saturating_sub(limit, memory_of(directory));
+        used = sum_stat(directory, swapped, 1);
+    }
+    return max_u64(saturating_sub(limit, used != UINT64_MAX ? used : 0), 1);
+}
+
+uint64_t cgroup_memory_left(const char *root)
+{
+    const uint64_t left = limit_of_process(root, "memory", memory_left_of);
+
+    return left != 0 ? left : UINT64_MAX;
+}
+
+uint64_t cgroup_swap_left(const char *root)
+{
+    return limit_of_process(root, "memory", swap_left_of);
+}
+
+/* memory.stat has a line for sockets, but it may lag by many MB on a machine with many cores. memory.current does not
+ * lag, so the result is what the other lines leave of it. */
+uint64_t cgroup_kernel_bytes(const char *directory)
+{
+    static const char *const others[] = {"anon ", "file ", "slab_reclaimable "};
+    const uint64_t before = read_number(directory, "memory.current", 0);
+    const uint64_t explained = before != 0 && before != UINT64_MAX ? sum_stat(directory, others, 3) : UINT64_MAX;
+
+    if (explained == UINT64_MAX) {
+        return UINT64_MAX;
+    }
     const uint64_t current = min_u64(before, read_number(directory, "memory.current", 0)); /* it may have changed */
-    return n_found == 3 ? saturating_sub(current, explained) : UINT64_MAX;
+    return saturating_sub(current, explained);
 }
 
 bool cgroup_find_usage(const char *root, char directory[CGROUP_PATH_BYTES])

@@ -9,6 +9,10 @@
 
 /* Returns the memory limit, UINT64_MAX if there is none, or 0 if it can't be read now. `root` prefixes all paths. */
 uint64_t cgroup_memory_bytes(const char *root);
+/* Returns what those limits leave now, beside the heaps and shared memory of all processes, or UINT64_MAX. */
+uint64_t cgroup_memory_left(const char *root);
+/* Returns how much more the cgroups allow to be swapped out. It is huge if they set no limit. */
+uint64_t cgroup_swap_left(const char *root);
 /* Finds the directory in which version 2 reports the memory of the process's cgroup. Returns false, and leaves
  * `directory` as it is, if there is none. */
 bool cgroup_find_usage(const char *root, char directory[CGROUP_PATH_BYTES]);

@@ -211,7 +211,7 @@ const struct replica_handover *replica_last_handover(const struct replica *r)
 
 static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
 {
-    if (r->dead || !(replica_is_ready(r) || (replica_leads(r) && replica_is_stalled(r)))) {
+    if (r->dead || !(replica_is_ready(r) || (replica_leads(r) && replica_halted_index(r) != 0))) {
         return REPLICA_NOT_LEADER;
     }
     if (replica_transfer_target(r) != 0) {

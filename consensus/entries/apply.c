@@ -250,7 +250,7 @@ bool replica_apply_begins(const struct replica *r)
 }
 
 /* True if the state machine is ready for the next entry. Also moves the progress mark to that entry. An entry that is
- * not in memory yet counts as ready, so that it is read. */
+ * not in memory yet counts as ready if it may be read. */
 static bool next_is_ready(struct replica *r)
 {
     volatile struct apply_mark *mark = r->stall.mark;
@@ -266,7 +266,10 @@ static bool next_is_ready(struct replica *r)
     }
     const struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
     const struct wal_entry *read = r->apply.n_entries > 0 ? r->apply.entries : NULL;
-    if (read != NULL ? read->type != WAL_COMMAND : e == NULL || e->type != WAL_COMMAND) {
+    if (read == NULL && e == NULL) {
+        return stalls || replica_may_apply(r, NULL, wal_len_of(r->log.wal, r->apply.index + 1));
+    }
+    if ((read != NULL ? read->type : e->type) != WAL_COMMAND) {
         return true;
     }
     const void *data = read != NULL ? read->data : e->data;

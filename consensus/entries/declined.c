@@ -62,12 +62,20 @@ bool replica_may_apply(struct replica *r, const void *data, size_t len)
     const struct replica_windows *w = r->config.windows;
     const bool leads = r->core.role == CORE_LEADER;
 
-    if (w == NULL || w->can_apply == NULL ||
-        note(r, r->apply.index + 1, w->can_apply(w->ctx, data, len, leads) || leads)) {
+    if (w == NULL || w->can_apply == NULL || replica_is_ready(r) ||
+        note(r, r->apply.index + 1, w->can_apply(w->ctx, data, len, leads))) {
         return true;
     }
     r->declined.retry_us = replica_now_us(r) + replica_heartbeat_us(r);
+    r->declined.term = r->core.term;
     return false;
+}
+
+bool replica_may_buffer(const struct replica *r, uint64_t bytes)
+{
+    const struct replica_windows *w = r->config.windows;
+
+    return w == NULL || w->can_buffer == NULL || w->can_buffer(w->ctx, bytes);
 }
 
 bool replica_may_load(void *replica)
@@ -81,12 +89,14 @@ bool replica_may_load(void *replica)
 bool replica_declined_waits(const struct replica *r)
 {
     return r->declined.index == r->apply.index + 1 && replica_now_us(r) < r->declined.retry_us &&
-           r->core.role != CORE_LEADER;
+           r->declined.term == r->core.term;
 }
 
 uint64_t replica_declined_index(const struct replica *r)
 {
     const uint64_t index = r->declined.index;
+    const bool is_current =
+        r->core.role == CORE_LEADER ? r->declined.term == r->core.term : index <= r->log.sender.commit;
 
-    return index > r->apply.index && index <= r->log.sender.commit && r->core.role != CORE_LEADER ? index : 0;
+    return index > r->apply.index && is_current ? index : 0;
 }

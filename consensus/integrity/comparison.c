@@ -167,7 +167,7 @@ bool replica_comparison_may_send_snapshot(struct replica *r, struct replica_peer
     }
     /* A new leader's first commit may depend on a peer that has declined an entry, and is in no quarantine. */
     const bool leads = replica_is_leader(r) || replica_is_stuck(r) ||
-                       (majority->index == 0 && replica_leads(r) && !replica_is_stalled(r));
+                       (majority->index == 0 && replica_leads(r) && replica_halted_index(r) == 0);
     return leads && r->comparison.dispute_index == 0 && own == majority->digest;
 }
 

@@ -17,6 +17,12 @@ static inline bool replica_is_stalled(const struct replica *r)
     return r->stall.index > r->apply.index;
 }
 
+/* Returns the committed entry at which this node has stalled, or which it declines, or 0. */
+static inline uint64_t replica_halted_index(const struct replica *r)
+{
+    return replica_is_stalled(r) ? r->stall.index : replica_declined_index(r);
+}
+
 /* True if entries are not applied until a snapshot from another node has replaced the dataset. */
 static inline bool replica_awaits_snapshot(const struct replica *r)
 {

@@ -120,19 +120,19 @@ static struct message_stalled report_of(struct replica *r, uint64_t id)
     return id == r->config.id && replica_is_stalled(r) ? own_report(r) : (struct message_stalled){0};
 }
 
-/* True if member `id` is connected, and has applied the entry at which this leader has stalled. */
+/* True if member `id` is connected, and has applied the entry at which this leader has halted. */
 static bool is_ahead(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
     const uint64_t stalled = report_of(r, id).index;
 
     return peer != NULL && peer->connected &&
-           (stalled != 0 ? stalled - 1 : peer->heartbeat_ack.applied) >= r->stall.index;
+           (stalled != 0 ? stalled - 1 : peer->heartbeat_ack.applied) >= replica_halted_index(r);
 }
 
 void replica_stall_tick(struct replica *r)
 {
-    bool is_stuck = replica_is_stalled(r) && replica_leads(r) && replica_transfer_target(r) == 0;
+    bool is_stuck = replica_leads(r) && replica_halted_index(r) != 0 && replica_transfer_target(r) == 0;
 
     for (unsigned i = 0; i < r->members.n && is_stuck; i++) {
         const uint64_t id = r->members.servers[i].id;
@@ -145,7 +145,7 @@ void replica_stall_tick(struct replica *r)
 
 bool replica_is_stuck(const struct replica *r)
 {
-    return replica_is_stalled(r) && replica_leads(r) && r->stall.stuck_us != 0 &&
+    return replica_leads(r) && replica_halted_index(r) != 0 && r->stall.stuck_us != 0 &&
            replica_now_us(r) >= r->stall.stuck_us + STUCK_TIMEOUTS * replica_timeout_us(r);
 }
 

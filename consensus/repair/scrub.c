@@ -165,6 +165,10 @@ static void step_snapshots(struct replica *r)
         end_pass(r, check->state != SNAPSHOT_CHECK_FAILED);
         return;
     }
+    if (!replica_may_buffer(r, SNAPSHOT_READER_BYTES)) {
+        end_pass(r, false);
+        return;
+    }
     snapshot_check_open(check, r, (struct log_position){next->term, next->index});
     throttle(r, 0);
 }

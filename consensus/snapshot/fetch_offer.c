@@ -58,11 +58,11 @@ static void take_offer(struct replica *r, const struct replica_peer *peer, const
     const bool fits = has_space(r, meta, offer->file_bytes, stopped);
 
     snapshot_dir_keep_part(r->snapshots.dir, meta->index, meta->term);
-    if (fits) {
+    if (fits && replica_install_make_room(r)) {
         fetch_begin(r, peer, offer, meta);
-    } else if (!snapshot_dir_is_removing(r->snapshots.dir)) {
+    } else if (!fits && !snapshot_dir_is_removing(r->snapshots.dir)) {
         fetch_answer(r, peer->id, meta->file_id, MESSAGE_REFUSED_NO_SPACE, 0);
-    } /* else a file is being removed, so the leader's next offer may fit */
+    } /* else memory or a file is being freed, so the leader's next offer may fit */
 }
 
 static bool is_silent(struct replica *r)

@@ -8,6 +8,8 @@
  *    The log is reset. The loaded dataset becomes the live one. libraft is told that the snapshot is durable, and
  *    reports this to the leader.
  *
+ * A node that has no memory for fetching the file drops its dataset before step 1.
+ *
  * After step 2 there is no way back. If the log reaches the snapshot's index meanwhile, the log stays, and the dataset
  * is replaced as in a rebuild. If the load fails, this node stays without dataset, and asks the leader for another
  * snapshot, also as in a rebuild (integrity/rebuild.c).
@@ -120,31 +122,53 @@ static void rebuild(struct replica *r)
     }
 }
 
-static bool is_read(const struct replica *r)
+/* True if an entry, a read or the owner is using the dataset now. */
+static bool is_in_use(const struct replica *r)
 {
     const struct replica_fsm *fsm = r->config.fsm;
 
-    return fsm->is_read != NULL && fsm->is_read(fsm->ctx);
+    return r->apply.busy || (fsm->is_read != NULL && fsm->is_read(fsm->ctx)) || replica_apply_is_paused(r);
+}
+
+/* Call it right before load_displace. */
+static void let_dataset_go(struct replica *r)
+{
+    replica_take_abandon(r);
+    replica_apply_stop(r);
+    grant_drop(&r->leases.grant);
+    r->install.dropped = true;
 }
 
 static void drop_dataset(struct replica *r)
 {
-    struct replica_install *in = &r->install;
-
-    replica_take_abandon(r);
-    replica_apply_stop(r);
-    grant_drop(&r->leases.grant);
-    in->dropped = true;
-    replica_load_displace(in->load);
+    let_dataset_go(r);
+    replica_load_displace(r->install.load);
     replica_print(r, 2, "loading the snapshot of index %llu in place of this node's data: reads go to the leader",
-                  (unsigned long long)in->index);
+                  (unsigned long long)r->install.index);
+}
+
+bool replica_install_make_room(struct replica *r)
+{
+    const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
+
+    if (replica_may_buffer(r, SNAPSHOT_RECEIVER_BYTES)) {
+        return true;
+    }
+    void *empty = r->install.dropped || is_in_use(r) ? NULL : fsm->load_begin(fsm->ctx, 0);
+    if (empty != NULL) {
+        let_dataset_go(r);
+        fsm->load_displace(empty);
+        fsm->load_abort(empty);
+        replica_print(r, 1, "this node has dropped its data, to have memory for a snapshot: reads go to the leader");
+    }
+    return false;
 }
 
 void replica_install_advance(struct replica *r)
 {
     struct replica_install *in = &r->install;
 
-    if (in->index == 0 || r->apply.busy || is_read(r) || replica_apply_is_paused(r)) {
+    if (in->index == 0 || is_in_use(r)) {
         return;
     }
     const bool is_logged = replica_log_contains(r, in->index, in->term);

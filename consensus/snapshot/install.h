@@ -18,6 +18,8 @@ struct replica_install {
     uint64_t last_us;     /* how long the last switch took */
 };
 
+/* True if there is memory to fetch a snapshot. Otherwise it drops the dataset, so that a later call may succeed. */
+bool replica_install_make_room(struct replica *r);
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_advance(struct replica *r);

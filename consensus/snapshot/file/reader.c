@@ -19,9 +19,12 @@
 #include "consensus/snapshot/file/internal.h"
 
 #define SPANS 3u
-#define IN_BYTES (1u << 20)
-#define OUT_BYTES (2u << 20)
+#define IN_BYTES (384u << 10)
+#define OUT_BYTES (576u << 10)
 #define SPAN_BLOCKS_MAX 512u
+
+static_assert(IN_BYTES >= SNAPSHOT_CHUNK_BYTES_MAX + 2 * ENV_BLOCK);
+static_assert(SPANS * (IN_BYTES + OUT_BYTES) <= SNAPSHOT_READER_BYTES);
 
 enum span_state { SPAN_FREE, SPAN_READING, SPAN_FULL, SPAN_UNPACKING, SPAN_READY };
 

@@ -126,9 +126,9 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
 static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
 {
     struct node_memory *m = ctx;
-    const uint64_t bytes = store_join_bytes(data, len);
+    const uint64_t bytes = data != NULL ? store_join_bytes(data, len) : 0;
 
-    if (!outgrown_can_apply(m)) {
+    if (!outgrown_can_apply(m, max_u64(len, bytes))) {
         return false;
     }
     return leads || bytes < SWAPPABLE_BYTES_MIN ||
@@ -150,6 +150,7 @@ void node_buffers_start(struct node_memory *m)
     swap_start(&(struct swap_config){node_config(m->node)->dir, swap_need_cb, has_capacity_cb, m});
     m->windows.can_store = can_store_cb;
     m->windows.can_apply = can_apply_cb;
+    m->windows.can_buffer = outgrown_can_buffer;
     m->windows.can_load = outgrown_can_load;
     m->windows.ctx = m;
 }
@@ -171,11 +172,8 @@ void node_buffers_tick(struct node_memory *m, uint64_t now_ms)
     const char *why = is_small ? why_not_swapped(m, most) : NULL;
 
     if (why != NULL && !m->members.own.lacks_swap) {
-        const struct config *c = node_config(m->node);
-        node_log(m->node, 2,
-                 "this node can't swap large entries (%s), so writes that it could not hold are refused, and a start "
-                 "needs over %llu MB beside the data. If the system ends it, remove that cause or give it more",
-                 why, (unsigned long long)(max_u64(c->wal_segment_bytes, c->entry_bytes_max) >> 20));
+        node_log(m->node, 2, "this node can't swap large entries (%s), so writes that it could not hold are refused",
+                 why);
     }
     m->account.swaps = is_small && why == NULL;
     m->members.own.lacks_swap = why != NULL;

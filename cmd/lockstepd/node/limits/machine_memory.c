@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #include "base/number.h"
@@ -16,6 +15,9 @@
 #define SOCKET_BYTES ((uint64_t)4 * 1024)
 /* The part of it that a cgroup reports as reclaimable, although it is not: the socket's inode and its name. */
 #define INODE_BYTES ((uint64_t)1024)
+
+/* Page tables take up to this part of a process's memory, and not all measurements include them. */
+#define PAGE_TABLES_PART 256u
 
 /* Memory usage, in pages. */
 struct usage {
@@ -56,20 +58,12 @@ static uint64_t machine_bytes(void)
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-static bool has_swap_space(void)
-{
-    struct sysinfo system;
-
-    return sysinfo(&system) != 0 || system.totalswap != 0;
-}
-
 static void take_smallest(struct memory_budget *budget, uint64_t cgroup)
 {
     const uint64_t machine = machine_bytes();
     const uint64_t resident = min_u64(machine, cgroup) / max_u64(budget->n_sharing, 1);
 
     budget->counts_mappings = budget->rlimit_bytes < resident;
-    budget->kills = !budget->counts_mappings && budget->n_sharing <= 1 && !has_swap_space();
     budget->bytes = min_u64(resident, budget->rlimit_bytes);
     budget->from = budget->counts_mappings ? budget->rlimit_name : cgroup < machine ? "the cgroup" : "this machine";
 }
@@ -127,26 +121,53 @@ uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n
     return max_u64(charged / max_u64(budget->n_sharing, 1) + n_sockets * INODE_BYTES, estimate);
 }
 
-uint64_t machine_memory_untouched(const struct memory_budget *budget)
+/* Reads two lines such as "VmData: 132 kB" from a file of /proc. A value stays as it is if its line is missing. */
+static void read_sizes(const char *path, const char *const names[2], uint64_t bytes[2])
 {
-    /* statm would count the stacks of coroutines as data, which ulimit -d does not. */
-    const char *mapped_name = budget->rlimit_is_data ? "VmData:" : "VmSize:", *resident_name = "RssAnon:";
-    FILE *file = budget->counts_mappings ? fopen("/proc/self/status", "re") : NULL;
-    uint64_t mapped = 0, resident = 0;
+    FILE *file = fopen(path, "re");
     char line[128];
 
     if (file == NULL) {
-        return 0;
+        return;
     }
     while (fgets(line, sizeof line, file) != NULL) {
-        if (text_starts_with(line, mapped_name)) {
-            mapped = strtoull(line + strlen(mapped_name), NULL, 10) * 1024;
-        } else if (text_starts_with(line, resident_name)) {
-            resident = strtoull(line + strlen(resident_name), NULL, 10) * 1024;
+        for (unsigned i = 0; i < 2; i++) {
+            if (text_starts_with(line, names[i])) {
+                bytes[i] = strtoull(line + strlen(names[i]), NULL, 10) * 1024;
+            }
         }
     }
     (void)fclose(file);
-    return saturating_sub(mapped, resident + budget->rlimit_used);
+}
+
+uint64_t machine_memory_untouched(const struct memory_budget *budget)
+{
+    /* statm would count the stacks of coroutines as data, which ulimit -d does not. */
+    const char *const names[] = {budget->rlimit_is_data ? "VmData:" : "VmSize:", "RssAnon:"};
+    uint64_t bytes[2] = {0};
+
+    if (budget->counts_mappings) {
+        read_sizes("/proc/self/status", names, bytes);
+    }
+    return saturating_sub(bytes[0], bytes[1] + budget->rlimit_used);
+}
+
+uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_bytes, const char *root)
+{
+    static const char *const names[] = {"MemAvailable:", "SwapFree:"};
+    uint64_t system[2] = {UINT64_MAX, 0};
+    char path[CGROUP_PATH_BYTES];
+
+    if (budget->counts_mappings) {
+        return saturating_sub(budget->bytes, used_bytes);
+    }
+    (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
+    read_sizes(path, names, system);
+    const uint64_t own = saturating_sub(budget->bytes * max_u64(budget->n_sharing, 1), used_bytes);
+    const uint64_t resident = min_u64(own, min_u64(system[0], cgroup_memory_left(root)));
+    const uint64_t swap = system[1] != 0 ? min_u64(system[1], cgroup_swap_left(root)) : 0;
+
+    return saturating_sub(resident + swap, budget->bytes / PAGE_TABLES_PART);
 }
 
 void machine_memory_trim(void)

@@ -17,6 +17,9 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
 uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n_sockets);
 /* Bytes that count against the budget although they are not resident, such as most of each thread's stack. */
 uint64_t machine_memory_untouched(const struct memory_budget *budget);
+/* Returns by how much a process that uses `used_bytes` of its budget can grow now before the system ends it, or refuses
+ * it memory. That includes swap space and what the other nodes of a pool leave unused. It reads several files. */
+uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_bytes, const char *root);
 /* Gives the free memory of the C library's heap back to the system. */
 void machine_memory_trim(void);
 

@@ -16,7 +16,6 @@ struct memory_budget {
     bool rlimit_is_data;    /* the resource limit is ulimit -d */
     uint64_t address_bytes; /* what ulimit -v left at the start, even if another limit is lower; 0: there is none */
     uint64_t rlimit_used;   /* bytes that counted against the limit at the start */
-    bool kills;             /* the system is sure to end a process that passes `bytes` */
     char cgroup[CGROUP_PATH_BYTES]; /* from cgroup_find_usage if the limit counts the buffers of sockets, or empty */
     /* The owner sets the remaining fields. */
     unsigned n_sharing; /* the nodes that share the machine or the cgroup equally; 0 counts as 1 */

@@ -1,18 +1,19 @@
 #include "cmd/lockstepd/node/limits/outgrown.h"
 
 #include "base/number.h"
+#include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
+#include "consensus/entries/declined.h"
 
-/* The buffers for loading a snapshot, and with some slack, those for receiving and loading one. */
-#define READER_BYTES ((uint64_t)8 * 1024 * 1024)
-#define TRANSFER_BYTES ((uint64_t)20 * 1024 * 1024)
-/* What a load may add between two checks. */
-#define LOAD_MARGIN_BYTES ((uint64_t)6 * 1024 * 1024)
-/* With less than this left, a node warns that the system may end it. With less than the second, it gives up a load. */
+/* With less than this left, a node warns. With less than the second, it lets its data grow no further. */
 #define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
 #define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
+/* A learner stops earlier, since its data may grow as fast as a larger leader takes writes. */
+#define LEARNER_MARGIN_BYTES ((uint64_t)20 * 1024 * 1024)
+/* The data may grow by so much between two measurements, and an entry of up to the second size needs none. */
 #define UNMEASURED_BYTES ((uint64_t)256 * 1024)
+#define UNMEASURED_ENTRY_BYTES (LAST_MARGIN_BYTES / 2)
 
 /* True if the limit of the data takes no account of this node's memory, and no option overrules that memory. */
 static bool is_bound_learner(const struct node_memory *m)
@@ -42,21 +43,18 @@ static uint64_t data_bytes(const struct node_memory *m)
     return bytes;
 }
 
-/* Returns the memory up to which an outgrown learner applies entries. The rest is for fetching a snapshot, or for its
- * next start, which reads a whole segment of the log beside the data. */
+/* Returns the memory up to which an outgrown learner applies entries. */
 static uint64_t ceiling(const struct node_memory *m)
 {
-    const struct config *c = node_config(m->node);
-    const uint64_t segment = max_u64(c->wal_segment_bytes, c->entry_bytes_max);
-    const uint64_t margin = max_u64(m->budget.bytes / 16, max_u64(TRANSFER_BYTES, segment + LOAD_MARGIN_BYTES));
-
-    return m->budget.bytes - min_u64(margin, m->budget.bytes / 2);
+    return m->budget.bytes - min_u64(max_u64(m->budget.bytes / 16, LEARNER_MARGIN_BYTES), m->budget.bytes / 2);
 }
 
-/* True if the system ends this process before it has grown by `bytes`. */
+/* True if the system would end this process before it has grown by `bytes`, even if it gives back all that it can. */
 static bool is_killed_within(struct node_memory *m, uint64_t bytes)
 {
-    return m->budget.kills && !account_reserve_below(&m->account, bytes, m->budget.bytes);
+    const uint64_t used = m->account.measure(m->account.ctx), left = machine_memory_left(&m->budget, used, "");
+
+    return left < bytes && !account_reserve_below(&m->account, bytes, used + left);
 }
 
 static void note(struct node_memory *m, bool is_outgrown)
@@ -68,47 +66,63 @@ static void note(struct node_memory *m, bool is_outgrown)
     m->buffers.outgrown.is_outgrown = is_outgrown;
 }
 
-bool outgrown_can_apply(struct node_memory *m)
+/* A node that is short of memory goes on while its data does not grow, since the entries may be deletions. If
+ * `maxmemory` overrules the memory, no node may be able to apply a large entry. They try, since only an entry that has
+ * ended them can be dropped. */
+bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes)
 {
     struct outgrown *o = &m->buffers.outgrown;
     const uint64_t bytes = data_bytes(m);
 
-    if (bytes <= max_u64(voter_bytes(m), o->measured_bytes + UNMEASURED_BYTES)) {
+    entry_bytes = m->account.fatal_bytes != 0 ? entry_bytes : 0;
+    if (bytes <= voter_bytes(m) ||
+        (bytes <= o->fitting_bytes + UNMEASURED_BYTES && entry_bytes <= UNMEASURED_ENTRY_BYTES)) {
         return true;
     }
-    if (is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) {
+    if ((is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) ||
+        is_killed_within(m, LAST_MARGIN_BYTES + entry_bytes)) {
+        note(m, true);
         return false;
     }
-    o->measured_bytes = bytes;
-    note(m, o->is_outgrown || is_killed_within(m, WARNING_MARGIN_BYTES)); /* the next tick may come too late */
+    o->fitting_bytes = bytes;
     return true;
 }
 
-/* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. Otherwise any data
- * that fits is loaded. At a start, the node does not know yet whether it votes. */
-bool outgrown_can_load(void *ctx, bool is_start)
+bool outgrown_can_buffer(void *ctx, uint64_t bytes)
 {
     struct node_memory *m = ctx;
 
-    if (is_start || !is_bound_learner(m)) {
-        return !is_killed_within(m, LAST_MARGIN_BYTES);
+    return data_bytes(m) <= voter_bytes(m) || !is_killed_within(m, LAST_MARGIN_BYTES + bytes);
+}
+
+/* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. Otherwise any data
+ * that fits is loaded, and under a ulimit a failed allocation tells. At a start, the node does not know yet whether it
+ * votes. */
+bool outgrown_can_load(void *ctx, bool is_start)
+{
+    struct node_memory *m = ctx;
+    const uint64_t most = max_u64(ceiling(m) + LAST_MARGIN_BYTES, voter_bytes(m) + LEARNER_MARGIN_BYTES);
+
+    if (!is_start && is_bound_learner(m) && !account_reserve_below(&m->account, 0, most)) {
+        return false;
     }
-    return account_reserve_below(&m->account, 0, max_u64(ceiling(m) + READER_BYTES, voter_bytes(m) + TRANSFER_BYTES));
+    return m->budget.counts_mappings || !is_killed_within(m, LAST_MARGIN_BYTES);
 }
 
 void outgrown_tick(struct node_memory *m)
 {
     struct outgrown *o = &m->buffers.outgrown;
-    bool is_outgrown =
-        data_bytes(m) > voter_bytes(m) && (is_bound_learner(m) || is_killed_within(m, WARNING_MARGIN_BYTES));
+    const uint64_t bytes = data_bytes(m);
+    bool is_outgrown = bytes > voter_bytes(m) && (is_bound_learner(m) || is_killed_within(m, WARNING_MARGIN_BYTES));
 
+    o->fitting_bytes = is_outgrown ? min_u64(o->fitting_bytes, bytes) : bytes;
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct replica *replica = group_replica(node_group(m->node, i));
         struct replica_info info;
 
         replica_info(replica, &info);
-        is_outgrown = is_outgrown || info.snapshot_is_too_large || (o->is_outgrown && replica_lacks_dataset(replica));
+        is_outgrown = is_outgrown || info.snapshot_is_too_large ||
+                      (o->is_outgrown && (replica_lacks_dataset(replica) || replica_declined_index(replica) != 0));
     }
-    o->measured_bytes = 0;
     note(m, is_outgrown);
 }
