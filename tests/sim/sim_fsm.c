@@ -253,12 +253,26 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
     return node->declines_to_store == 0 || bytes < node->declines_to_store;
 }
 
+static bool is_full(const struct sim_node *node)
+{
+    struct replica_info info;
+
+    replica_info(node->replica, &info);
+    return node->full_at_index != 0 && info.applied >= node->full_at_index && !replica_lacks_dataset(node->replica);
+}
+
+static bool can_buffer_cb(void *ctx, uint64_t bytes)
+{
+    (void)bytes;
+    return !is_full(ctx);
+}
+
 static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
 {
     const struct sim_node *node = ctx;
 
-    (void)data, (void)leads;
-    return node->declines_to_apply == 0 || len < node->declines_to_apply;
+    (void)data;
+    return !is_full(node) && (leads || node->declines_to_apply == 0 || len < node->declines_to_apply);
 }
 
 enum replica_status tap_replica_open(struct env *env, const struct replica_config *config, struct replica **replica,
@@ -276,8 +290,9 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
     node->durable_mark = node->mark;
     node->has_lost_mark = false;
     own.mark = &node->mark;
-    if (node->declines_to_store != 0 || node->declines_to_apply != 0) {
-        node->windows = (struct replica_windows){.can_store = can_store_cb, .can_apply = can_apply_cb, .ctx = node};
+    if (node->declines_to_store != 0 || node->declines_to_apply != 0 || node->full_at_index != 0) {
+        node->windows = (struct replica_windows){
+            .can_store = can_store_cb, .can_apply = can_apply_cb, .can_buffer = can_buffer_cb, .ctx = node};
         own.windows = &node->windows;
     }
     own.changed = changed_cb;

@@ -97,6 +97,8 @@ struct sim_node {
     bool has_lost_mark; /* in a power cut: the next start finds `durable_mark` */
     /* Entries of so many bytes are declined (consensus/entries/declined.h); 0: none. Set one before a start. */
     uint64_t declines_to_store, declines_to_apply;
+    /* From its next start on, the data of this many entries fills the node's memory; 0: it never does. */
+    uint64_t full_at_index;
     struct replica_windows windows;
     /* set by the cluster and the process */
     struct sim_witness *witness;

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
+#include "consensus/entries/declined.h"
 #include "store/address_space.h"
 #include "store/parts.h"
 #include "store/search.h"
@@ -237,6 +238,11 @@ void replica_set_backlog_memory(struct replica *replica, uint64_t bytes)
 bool replica_lacks_dataset(const struct replica *replica)
 {
     return ((const struct group *)replica)->lacks_content;
+}
+uint64_t replica_declined_index(const struct replica *replica)
+{
+    (void)replica;
+    return 0;
 }
 bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
 {

@@ -90,6 +90,54 @@ START_TEST(version_1_in_a_container_that_sees_the_path_from_outside)
 }
 END_TEST
 
+/* What is left to a process that uses 100 MiB of its 256, without the MiB for page tables. */
+static uint64_t left_mib(unsigned n_sharing)
+{
+    const struct memory_budget budget = {.bytes = 256 * MIB, .n_sharing = n_sharing};
+
+    return machine_memory_left(&budget, 100 * MIB, root) / MIB + 1;
+}
+
+START_TEST(what_is_left_depends_on_the_neighbours)
+{
+    ck_assert_uint_eq(left_mib(0), 156);
+    ck_assert_uint_eq(left_mib(2), 412);
+    write_file("/proc/meminfo", "MemFree: 1024 kB\nMemAvailable: 307200 kB\nSwapFree: 0 kB\n");
+    ck_assert_uint_eq(left_mib(2), 300);
+    write_file("/proc/self/cgroup", "0::/pool/node\n");
+    write_file("/sys/fs/cgroup/pool/memory.max", "536870912\n");
+    write_file("/sys/fs/cgroup/pool/memory.stat", "anon 419430400\nfile 99999999\nshmem 10485760\n");
+    ck_assert_uint_eq(left_mib(2), 102);
+    write_file("/proc/self/cgroup", "4:memory:/\n");
+    write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
+    write_file("/sys/fs/cgroup/memory/memory.stat", "shmem 1\ntotal_rss 419430400\ntotal_shmem 20971520\n");
+    ck_assert_uint_eq(left_mib(2), 92);
+}
+END_TEST
+
+START_TEST(swap_space_counts_as_far_as_the_cgroup_may_use_it)
+{
+    write_file("/proc/meminfo", "MemAvailable: 9999999 kB\nSwapFree: 1024000 kB\n");
+    write_file("/proc/self/cgroup", "0::/pod\n");
+    write_file("/sys/fs/cgroup/pod/memory.swap.max", "max\n");
+    ck_assert_uint_eq(left_mib(0), 1156);
+    write_file("/sys/fs/cgroup/pod/memory.swap.max", "31457280\n");
+    write_file("/sys/fs/cgroup/pod/memory.swap.current", "10485760\n");
+    ck_assert_uint_eq(left_mib(0), 176);
+    write_file("/sys/fs/cgroup/pod/memory.swap.max", "0\n");
+    ck_assert_uint_eq(left_mib(0), 156);
+    write_file("/proc/self/cgroup", "4:memory:/\n");
+    write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n");
+    write_file("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes", "9223372036854771712\n");
+    ck_assert_uint_eq(left_mib(0), 1156);
+    write_file("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes", "536870912\n");
+    write_file("/sys/fs/cgroup/memory/memory.stat", "total_swap 10485760\n");
+    ck_assert_uint_eq(left_mib(0), 402);
+    write_file("/sys/fs/cgroup/memory/memory.swappiness", "0\n");
+    ck_assert_uint_eq(left_mib(0), 156);
+}
+END_TEST
+
 START_TEST(a_cpu_quota_counts_in_whole_cores)
 {
     write_file("/proc/self/cgroup", "5:cpuset:/pod\n3:cpu,cpuacct:/pod\n0::/pod\n");
@@ -232,6 +280,8 @@ int main(void)
     tcase_add_test(tc, version_2_the_smallest_limit_on_the_way_up_counts);
     tcase_add_test(tc, version_2_charges_the_kernels_memory_and_version_1_is_estimated);
     tcase_add_test(tc, version_1_in_a_container_that_sees_the_path_from_outside);
+    tcase_add_test(tc, what_is_left_depends_on_the_neighbours);
+    tcase_add_test(tc, swap_space_counts_as_far_as_the_cgroup_may_use_it);
     tcase_add_test(tc, a_cpu_quota_counts_in_whole_cores);
     tcase_add_test(tc, io_threads_leave_one_core);
     tcase_add_test(tc, a_resource_limit_counts_without_what_is_used);

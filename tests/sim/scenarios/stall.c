@@ -2,6 +2,8 @@
  * (consensus/entries/declined.h). */
 #include "consensus/integrity/stall.h"
 
+#include <string.h>
+
 #include "tests/sim/scenarios/steps.h"
 
 static bool has_death(struct sim_cluster *cluster, void *unused)
@@ -247,6 +249,62 @@ static void declined_election(struct sim_cluster *cluster)
     step_expect_write(cluster, 20 * SECOND, "writes go on");
 }
 
+/* Restarts all nodes. Those from `first` on have too little memory for their logs, and each stops at another entry. */
+static void shrink(struct sim_cluster *cluster, unsigned first)
+{
+    sim_cluster_run(cluster, SECOND);
+    const uint64_t last = step_info(cluster, step_leader(cluster)).applied;
+
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        struct sim_node *node = &cluster->nodes[i];
+        node->full_at_index = i >= first ? 1 + sim_random_below(&node->random, last / 2) : 0;
+        restart(node);
+    }
+}
+
+static void enlarge(struct sim_cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].full_at_index = 0;
+    }
+}
+
+static bool lacks_dataset(struct sim_cluster *cluster, void *position)
+{
+    const unsigned node = *(unsigned *)position;
+
+    return replica_lacks_dataset(cluster->nodes[node].replica) &&
+           strcmp(step_info(cluster, node).snapshot_fetch, "none") == 0;
+}
+
+/* Only one node can hold the data. It gets the leadership, and the others drop their data before they fetch. */
+static void outgrown_two(struct sim_cluster *cluster)
+{
+    unsigned small = 1;
+
+    shrink(cluster, 1);
+    step_require(cluster, sim_cluster_run_until(cluster, lacks_dataset, &small, 20 * SECOND), "it makes room");
+    step_expect_write(cluster, 20 * SECOND, "writes go on");
+    enlarge(cluster);
+}
+
+static bool has_stuck_leader(struct sim_cluster *cluster, void *unused)
+{
+    (void)unused;
+    return stuck_leader(cluster) != NULL;
+}
+
+/* No node can hold the data, until all get more memory while they run. */
+static void outgrown_all(struct sim_cluster *cluster)
+{
+    shrink(cluster, 0);
+    step_require(cluster, sim_cluster_run_until(cluster, has_stuck_leader, NULL, 20 * SECOND), "requests are refused");
+    step_require(cluster, !drop(cluster, true), "acknowledged entries can't be dropped");
+    sim_cluster_run(cluster, sim_random_below(&cluster->nodes[0].random, 5 * SECOND));
+    enlarge(cluster);
+    step_expect_write(cluster, 20 * SECOND, "writes go on");
+}
+
 const struct sim_scenario sim_scenarios_stall[] = {
     {"stall-peer", "an entry ends two nodes of three, which get past it with a snapshot", 3, 0, stall_peer},
     {"stall-drop", "an entry ends all nodes and is dropped, while the leader crashes", 3, 0, stall_drop},
@@ -257,5 +315,7 @@ const struct sim_scenario sim_scenarios_stall[] = {
     {"declined-store", "a follower has no memory to store an entry, and gets a snapshot", 3, 0, declined_store},
     {"declined-apply", "a follower has no memory to apply an entry, and gets a snapshot", 3, 0, declined_apply},
     {"declined-election", "the leader crashes while a follower declines an entry", 3, 0, declined_election},
+    {"outgrown-two", "two voters of three restart with too little memory for the data", 3, 0, outgrown_two},
+    {"outgrown-all", "all voters restart with too little memory, and later get more", 3, 0, outgrown_all},
     {0},
 };
