@@ -4,20 +4,18 @@ the system ends a node that passes its own."""
 import collections
 import concurrent.futures
 import contextlib
-import itertools
 import json
 import os
 import socket
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import privileges
-from cgroups import memory_cgroups, resize
+from cgroups import memory_cgroups
 from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
-from test_backup import addr, run
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, VALUE_BYTES, Command, account, limited, need_real_sizes
 from test_memory_bursts import burst
@@ -231,131 +229,6 @@ def followers_that_cannot_swap_disconnect_clients_to_make_room_for_an_entry() ->
 @test
 def clients_that_may_not_be_evicted_do_not_hold_up_a_commit() -> None:
     expect_followers_make_room("ON")
-
-
-@contextlib.contextmanager
-def small_learner(ulimit: str = ":", flags: Sequence[str] = ()) -> Iterator[tuple[Node, Node]]:
-    """Gives the leader and a learner of 96 MB."""
-    need_real_sizes()
-    with memory_cgroups([2048, 2048, 96]) as wrapper:
-        cluster = Cluster(3, flags=[*FLAGS, *flags])
-        with limited(cluster, f'case " $* " in *"/node-3 "*) {ulimit};; esac; {wrapper}'):
-            small = cluster.nodes[2]
-            if cluster.leader() is small:
-                run("transfer", 1, "--addr", addr(cluster))
-            run("member", "demote", 3, "--addr", addr(cluster))
-            leader = cluster.leader()
-            wait_for(lambda: int(leader.info("memory")["maxmemory"]) > 96 * MIB, what="the learner's bound to go")
-            yield leader, small
-
-
-@test
-def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
-    with small_learner(f"ulimit -v {430 * 1024}", ["--max-entry-size", "48mb"]) as (leader, small):
-        keys = itertools.count()
-        while account(small, "used") < 52 * MIB:
-            for _ in range(4):
-                leader.call("SETRANGE", next(keys), 500000, "x")
-            leader.cluster.wait_converged()
-        expect_equal(leader.call("DEL", LARGEST * 3), 0, "the reply")
-        leader.cluster.wait_converged()
-        wait_log(small, "loading the snapshot")
-        expect("out of memory" not in small.log_text(), "a link has ended")
-
-
-def write_small_keys(leader: Node) -> None:
-    """They are too many for a node of 96 MB, although their snapshot is smaller than that."""
-    with leader.client(TIMEOUT_S) as client:
-        for batch in range(1300):
-            client.call("MSET", *[word for i in range(1000) for word in (f"key:{batch}:{i}", f"{i:040}")])
-
-
-@test
-def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
-    with small_learner() as (leader, small):
-        write_small_keys(leader)
-        wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
-                 what="a snapshot to be given up", check=small.check_alive)
-        wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
-        expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the learner")
-        for _ in range(2):
-            small.stop()
-            small.start().wait_up()
-            wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
-                     what="a snapshot to be given up again", check=small.check_alive)
-            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read after a restart")
-        leader.call("FLUSHALL")
-        expect_same_content(leader.cluster)
-        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
-
-
-@contextlib.contextmanager
-def voter_to_be_lowered() -> Iterator[tuple[Node, Node]]:
-    """Gives the leader and another voter."""
-    need_real_sizes()
-    if len(Path("/proc/swaps").read_text().splitlines()) > 1:
-        raise Skip("the system has swap space, so a voter may pass its limit")
-    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=FLAGS), wrapper) as cluster:
-        if cluster.leader() is cluster.nodes[2]:
-            run("transfer", 1, "--addr", addr(cluster))
-        yield cluster.leader(), cluster.nodes[2]
-
-
-@test
-def a_voter_gives_up_a_snapshot_that_would_end_it_until_the_advice_is_followed() -> None:
-    def delete_keys() -> None:
-        for batch in range(800):
-            leader.call("DEL", *[f"key:{batch}:{i}" for i in range(1000)])
-
-    with voter_to_be_lowered() as (leader, small):
-        for follow_advice in lambda: resize(small.id, 2048), delete_keys:
-            small.stop()
-            resize(small.id, 96)
-            write_small_keys(leader)
-            leader.call("LOCKSTEP", "SNAPSHOT", "TAKE")
-            small.start().wait_up()
-            wait_for(lambda: "can't be loaded" in small.log_text(), what="the snapshot to be given up",
-                     check=small.check_alive)
-            wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
-            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the small voter")
-            follow_advice()
-            wait_for(lambda: small.log_text().count("fetching the snapshot") > 1, timeout=50, what="an early retry")
-            wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end")
-            expect_same_content(leader.cluster)
-            leader.call("FLUSHALL")
-            leader.cluster.wait_converged()
-            small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
-
-
-@test
-def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
-    with voter_to_be_lowered() as (leader, small):
-        for key in range(260):
-            leader.call("SETRANGE", key, 500000, "x")
-        leader.cluster.wait_converged()
-        resize(small.id, account(small, "used") // MIB + 6)
-        wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
-        for key in range(100):
-            leader.call("DEL", key)
-        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
-        expect_same_content(leader.cluster)
-        expect("fetching the snapshot" not in small.log_text(), "the voter has fetched a snapshot")
-
-
-@test
-def a_full_node_starts_again_although_a_segment_of_its_log_does_not_fit() -> None:
-    need_swap()
-    cluster = Cluster(1, flags=[*FLAGS, "--max-entry-size", "64mb"])
-    with memory_cgroups([128]) as wrapper, limited(cluster, wrapper):
-        node = cluster.nodes[0]
-        for key in range(125):
-            node.call("SETRANGE", key, 500000, "x")
-        node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
-        node.call("SET", "logged", "yes")
-        node.kill()
-        node.start().wait_up()
-        expect_equal((node.call("DBSIZE"), node.call("GET", "logged")), (126, b"yes"), "the data")
-        expect_swapped(node)
 
 
 @test

@@ -1,0 +1,201 @@
+"""Learners that the data outgrows, and voters whose memory is lowered. The limits are real, so the system ends a node
+that passes its own."""
+
+import contextlib
+import itertools
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from cgroups import memory_cgroups, resize
+from cluster import Cluster, Node, wait_for
+from harness import Skip, expect, expect_equal, expect_same_content, test
+from test_backup import addr, run
+from test_memory import MIB
+from test_memory_account import TIMEOUT_S, account, limited, need_real_sizes
+from test_memory_swap import LARGEST, warnings
+from test_memory_traffic import FLAGS
+from test_spares import wait_log
+
+
+@contextlib.contextmanager
+def small_learner(ulimit: str = ":", flags: Sequence[str] = ()) -> Iterator[tuple[Node, Node]]:
+    """Gives the leader and a learner of 96 MB."""
+    need_real_sizes()
+    with memory_cgroups([2048, 2048, 96]) as wrapper:
+        cluster = Cluster(3, flags=[*FLAGS, *flags])
+        with limited(cluster, f'case " $* " in *"/node-3 "*) {ulimit};; esac; {wrapper}'):
+            small = cluster.nodes[2]
+            if cluster.leader() is small:
+                run("transfer", 1, "--addr", addr(cluster))
+            run("member", "demote", 3, "--addr", addr(cluster))
+            leader = cluster.leader()
+            wait_for(lambda: int(leader.info("memory")["maxmemory"]) > 96 * MIB, what="the learner's bound to go")
+            yield leader, small
+
+
+@test
+def a_learner_without_memory_for_a_frame_skips_it_and_gets_a_snapshot() -> None:
+    with small_learner(f"ulimit -v {430 * 1024}", ["--max-entry-size", "48mb"]) as (leader, small):
+        keys = itertools.count()
+        while account(small, "used") < 52 * MIB:
+            for _ in range(4):
+                leader.call("SETRANGE", next(keys), 500000, "x")
+            leader.cluster.wait_converged()
+        expect_equal(leader.call("DEL", LARGEST * 3), 0, "the reply")
+        leader.cluster.wait_converged()
+        wait_log(small, "loading the snapshot")
+        expect("out of memory" not in small.log_text(), "a link has ended")
+
+
+def write_small_keys(leader: Node) -> None:
+    """They are too many for a node of 96 MB, although their snapshot is smaller than that."""
+    with leader.client(TIMEOUT_S) as client:
+        for batch in range(1300):
+            client.call("MSET", *[word for i in range(1000) for word in (f"key:{batch}:{i}", f"{i:040}")])
+
+
+@test
+def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
+    with small_learner() as (leader, small):
+        write_small_keys(leader)
+        wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
+                 what="a snapshot to be given up", check=small.check_alive)
+        wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
+        expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the learner")
+        for _ in range(2):
+            small.stop()
+            small.start().wait_up()
+            wait_for(lambda: "too little memory for the data" in small.log_text(), timeout=TIMEOUT_S,
+                     what="a snapshot to be given up again", check=small.check_alive)
+            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read after a restart")
+        leader.call("FLUSHALL")
+        expect_same_content(leader.cluster)
+        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
+
+
+def need_killing_limits() -> None:
+    need_real_sizes()
+    if len(Path("/proc/swaps").read_text().splitlines()) > 1:
+        raise Skip("the system has swap space, so a voter may pass its limit")
+
+
+@contextlib.contextmanager
+def voter_to_be_lowered() -> Iterator[tuple[Node, Node]]:
+    """Gives the leader and another voter."""
+    need_killing_limits()
+    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=FLAGS), wrapper) as cluster:
+        if cluster.leader() is cluster.nodes[2]:
+            run("transfer", 1, "--addr", addr(cluster))
+        yield cluster.leader(), cluster.nodes[2]
+
+
+@test
+def a_voter_gives_up_a_snapshot_that_would_end_it_until_the_advice_is_followed() -> None:
+    def delete_keys() -> None:
+        for batch in range(800):
+            leader.call("DEL", *[f"key:{batch}:{i}" for i in range(1000)])
+
+    with voter_to_be_lowered() as (leader, small):
+        for follow_advice in lambda: resize(small.id, 2048), delete_keys:
+            small.stop()
+            resize(small.id, 96)
+            write_small_keys(leader)
+            leader.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+            small.start().wait_up()
+            wait_for(lambda: "can't be loaded" in small.log_text(), what="the snapshot to be given up",
+                     check=small.check_alive)
+            wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
+            expect_equal(small.call("GET", "key:1299:7"), b"%040d" % 7, "a read at the small voter")
+            follow_advice()
+            wait_for(lambda: small.log_text().count("fetching the snapshot") > 1, timeout=50, what="an early retry")
+            wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end")
+            expect_same_content(leader.cluster)
+            leader.call("FLUSHALL")
+            leader.cluster.wait_converged()
+            small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+
+
+def write_large_keys(leader: Node) -> None:
+    """They are too many for a node of 96 MB, but their entries are so small that no snapshot is taken."""
+    for key in range(260):
+        leader.call("SETRANGE", key, 500000, "x")
+    leader.cluster.wait_converged()
+
+
+@test
+def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        write_large_keys(leader)
+        resize(small.id, account(small, "used") // MIB + 6)
+        wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
+        for key in range(100):
+            leader.call("DEL", key)
+        wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
+        expect_same_content(leader.cluster)
+        expect("fetching the snapshot" not in small.log_text(), "the voter has fetched a snapshot")
+
+
+def restart_smaller(nodes: list[Node]) -> None:
+    for node in nodes:
+        node.stop()
+        resize(node.id, 96)
+    for node in nodes:
+        node.start().wait_up()
+
+
+@test
+def a_voter_that_is_too_small_for_its_log_stays_up_until_keys_are_deleted() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        write_large_keys(leader)
+        for _ in range(2):
+            restart_smaller([small])
+            wait_for(lambda: "can't be loaded" in small.log_text(), what="the snapshot to be given up",
+                     check=small.check_alive)
+            expect("has dropped its data" in small.log_text(), "it has fetched the snapshot beside its data")
+            wait_for(lambda: "node-memory" in warnings(leader), what="the warning")
+            expect_equal(small.call("STRLEN", 259), 500001, "a read at the small voter")
+        leader.call("DEL", *range(180))
+        wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end",
+                 check=small.check_alive)
+        expect_same_content(leader.cluster)
+
+
+def expect_refusals_until_memory_returns(n_voters: int) -> None:
+    def is_refused() -> bool:
+        with cluster.nodes[0].client() as client:
+            return "no node can apply" in str(client.pipeline([("SET", "later", 1)])[0])
+
+    need_killing_limits()
+    with memory_cgroups([2048] * n_voters) as wrapper, limited(Cluster(n_voters, flags=FLAGS), wrapper) as cluster:
+        write_large_keys(cluster.leader())
+        restart_smaller(cluster.nodes)
+        wait_for(is_refused, what="a refusal", check=cluster.check_crashes)
+        wait_for(lambda: "node-memory" in warnings(cluster.nodes[0]), what="the warning")
+        for node in cluster.nodes:
+            resize(node.id, 2048)
+        cluster.wait_converged(TIMEOUT_S)
+        expect_equal((cluster.leader().call("SET", "later", 1), cluster.leader().call("DBSIZE")), ("OK", 261), "the data")
+        wait_for(lambda: "node-memory" not in warnings(cluster.nodes[0]), what="the warning to end")
+
+
+@test
+def a_single_node_that_is_too_small_for_its_log_goes_on_when_it_gets_memory() -> None:
+    expect_refusals_until_memory_returns(1)
+
+
+@test
+def voters_that_are_all_too_small_for_their_logs_go_on_when_they_get_memory() -> None:
+    expect_refusals_until_memory_returns(3)
+
+
+@test
+def a_node_that_is_too_small_for_its_snapshot_exits_and_says_so() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        write_small_keys(leader)
+        leader.cluster.wait_converged()
+        small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        small.stop()
+        resize(small.id, 96)
+        expect_equal(small.start().process.wait(), 70, "the exit status")
+        expect("too little memory for the data" in small.log_text(), "the log gives no reason")
+        small.process = None
