@@ -170,7 +170,7 @@ def expect_refusals_until_memory_returns(n_voters: int) -> None:
         write_large_keys(cluster.leader())
         restart_smaller(cluster.nodes)
         wait_for(is_refused, what="a refusal", check=cluster.check_crashes)
-        wait_for(lambda: "node-memory" in warnings(cluster.nodes[0]), what="the warning")
+        wait_for(lambda: {"node-memory", "stalled"} <= warnings(cluster.leader()).keys(), what="the warnings")
         for node in cluster.nodes:
             resize(node.id, 2048)
         cluster.wait_converged(TIMEOUT_S)

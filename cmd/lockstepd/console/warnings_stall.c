@@ -1,4 +1,4 @@
-/* The warning of a log entry that crashes the nodes that apply it (consensus/integrity/stall.h). */
+/* The warning of a log entry that crashes the nodes that apply it, or would (consensus/integrity/stall.h). */
 #include "cmd/lockstepd/console/finder.h"
 
 static void explain_deaths(const struct finder *f, const struct state_group *group, struct warning *w)
@@ -18,11 +18,27 @@ static void explain_deaths(const struct finder *f, const struct state_group *gro
     }
 }
 
+/* The leader declines an entry (consensus/entries/declined.h). */
+static void warn_of_small_leader(struct finder *f, const struct state_group *group)
+{
+    struct warning *w = add(f, WARNING_CRITICAL, "stalled", 0);
+
+    w->hurts = true;
+    title(w, "No voter%s has the memory to apply the log.", of_group(f->facts, group).text);
+    explain(w, "Requests are refused, also those that delete keys. No data is lost.");
+    step(w, "Give the voters more memory, or start one that has enough. Running nodes notice a higher limit.", NULL,
+         NULL);
+}
+
 void finder_check_stall(struct finder *f, const struct state_group *group)
 {
     const struct stall_info *stall = &group->stall;
 
-    if (stall->n == 0 || group->is_retired) {
+    if ((stall->n == 0 && !stall->is_stuck) || group->is_retired) {
+        return;
+    }
+    if (stall->is_stuck && stall->cause.request[0] == '\0') {
+        warn_of_small_leader(f, group);
         return;
     }
     struct warning *w = add(f, WARNING_CRITICAL, "stalled", 0);
