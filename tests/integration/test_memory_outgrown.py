@@ -138,9 +138,11 @@ def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
 def restart_smaller(nodes: list[Node]) -> None:
     for node in nodes:
         node.stop()
-        resize(node.id, 96)
     for node in nodes:
-        node.start().wait_up()
+        resize(node.id, 96)
+        node.start()
+    for node in nodes:
+        node.wait_up()
 
 
 @test
