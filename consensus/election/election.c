@@ -172,13 +172,14 @@ void replica_election_end(struct replica *r, uint64_t at_us)
     r->env->ops->timer_set(r->env, &r->election.timer, at_us);
 }
 
-/* True if this node, whose disk is full, still leaves the election to others. As leader it would only have to hand
+/* A voter that lacks disk space or memory lets the others campaign first, since it would soon have to hand leadership
  * over. It yields for a limited time, since the others may be down, or their logs may be too old. */
 static bool yields(struct replica *r, uint64_t now_us)
 {
     struct replica_election *e = &r->election;
 
-    if (replica_leads(r) || r->members.n_voters == 1 || !replica_space_was_full(r)) {
+    if (replica_leads(r) || r->members.n_voters == 1 ||
+        (!replica_space_was_full(r) && !replica_has_only_log(r) && replica_declined_index(r) == 0)) {
         return false;
     }
     if (e->yields_until_us == 0) {

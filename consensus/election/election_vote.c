@@ -106,7 +106,7 @@ void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, c
     struct raft_message message = {.type = RAFT_TIMEOUT_NOW, .server_id = peer->id, .server_address = peer->address};
 
     if (m->term != r->core.term || m->timeout_now.last_term > m->term || replica_is_removed(r) ||
-        !replica_may_campaign(r) || replica_now_us(r) < r->election.no_campaign_until_us) {
+        !replica_may_campaign(r) || replica_has_only_log(r) || replica_now_us(r) < r->election.no_campaign_until_us) {
         return; /* the message is delayed, or from a leader that this node does not follow yet */
     }
     r->election.asked_term = m->term;

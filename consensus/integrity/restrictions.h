@@ -17,10 +17,10 @@ static inline bool replica_is_stalled(const struct replica *r)
     return r->stall.index > r->apply.index;
 }
 
-/* Returns the committed entry at which this node has stalled, or which it declines, or 0. */
+/* Returns the first committed entry that this node can't apply, or 0: it has no dataset, has stalled, or declines. */
 static inline uint64_t replica_halted_index(const struct replica *r)
 {
-    return replica_is_stalled(r) ? r->stall.index : replica_declined_index(r);
+    return replica_has_only_log(r) ? 1 : replica_is_stalled(r) ? r->stall.index : replica_declined_index(r);
 }
 
 /* True if entries are not applied until a snapshot from another node has replaced the dataset. */

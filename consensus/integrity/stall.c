@@ -126,7 +126,7 @@ static bool is_ahead(struct replica *r, uint64_t id)
     const struct replica_peer *peer = replica_peer_by_id(r, id);
     const uint64_t stalled = report_of(r, id).index;
 
-    return peer != NULL && peer->connected &&
+    return peer != NULL && peer->connected && peer->heartbeat_ack.applied != 0 &&
            (stalled != 0 ? stalled - 1 : peer->heartbeat_ack.applied) >= replica_halted_index(r);
 }
 

@@ -54,8 +54,7 @@ struct stall_info {
 volatile struct apply_point *replica_apply_point(struct replica *r);
 /* Returns drops_kept for the replica's log. */
 uint32_t replica_records_kept(const struct replica *r, uint64_t index);
-/* True if this leader has stalled at an entry, or declines one, that no other voter has applied. Requests would wait in
- * vain. */
+/* True if this leader can't apply an entry, and no other voter has applied it. Requests would wait in vain. */
 bool replica_is_stuck(const struct replica *r);
 void replica_stall_info(struct replica *r, struct stall_info *info);
 /* Stalled leader: propose a drop of the fatal request in entry `index`, and of all later ones. Unless `accepts_loss`,

@@ -193,7 +193,12 @@ bool replica_lacks_dataset(const struct replica *r)
  * the longest log, no other node can tell it. */
 bool replica_install_hinders_leading(const struct replica *r)
 {
-    return r->install.dropped && !r->install.ready;
+    return r->install.dropped && r->install.index != 0 && !r->install.ready;
+}
+
+bool replica_has_only_log(const struct replica *r)
+{
+    return r->install.dropped && r->install.index == 0;
 }
 
 static void needs_memory_cb(void *ctx)

@@ -23,8 +23,11 @@ bool replica_install_make_room(struct replica *r);
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_advance(struct replica *r);
-/* True if this node, if elected, would have to wait for its dataset. */
+/* True if this node, if elected, would have to wait for the dataset that it is loading. */
 bool replica_install_hinders_leading(const struct replica *r);
+/* True if this node has no dataset, and is loading none. That may last, and its log may be the longest. So it stands
+ * for election after the others, and then hands over to any voter that has a dataset (integrity/stall.h). */
+bool replica_has_only_log(const struct replica *r);
 void replica_install_fini(struct replica *r);
 void replica_install_info(const struct replica *r, struct replica_info *info);
 

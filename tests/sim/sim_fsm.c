@@ -258,13 +258,13 @@ static bool is_full(const struct sim_node *node)
     struct replica_info info;
 
     replica_info(node->replica, &info);
-    return node->full_at_index != 0 && info.applied >= node->full_at_index && !replica_lacks_dataset(node->replica);
+    return node->full_at_index != 0 && info.applied >= node->full_at_index;
 }
 
 static bool can_buffer_cb(void *ctx, uint64_t bytes)
 {
     (void)bytes;
-    return !is_full(ctx);
+    return ((const struct sim_node *)ctx)->full_at_index == 0;
 }
 
 static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)

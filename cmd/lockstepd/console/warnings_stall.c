@@ -18,7 +18,7 @@ static void explain_deaths(const struct finder *f, const struct state_group *gro
     }
 }
 
-/* The leader declines an entry (consensus/entries/declined.h). */
+/* The leader declines an entry (consensus/entries/declined.h), or has no dataset. */
 static void warn_of_small_leader(struct finder *f, const struct state_group *group)
 {
     struct warning *w = add(f, WARNING_CRITICAL, "stalled", 0);
@@ -26,8 +26,7 @@ static void warn_of_small_leader(struct finder *f, const struct state_group *gro
     w->hurts = true;
     title(w, "No voter%s has the memory to apply the log.", of_group(f->facts, group).text);
     explain(w, "Requests are refused, also those that delete keys. No data is lost.");
-    step(w, "Give the voters more memory, or start one that has enough. Running nodes notice a higher limit.", NULL,
-         NULL);
+    step(w, "Start a voter that has enough memory, or restart the voters with more.", NULL, NULL);
 }
 
 void finder_check_stall(struct finder *f, const struct state_group *group)

@@ -2,8 +2,6 @@
  * (consensus/entries/declined.h). */
 #include "consensus/integrity/stall.h"
 
-#include <string.h>
-
 #include "tests/sim/scenarios/steps.h"
 
 static bool has_death(struct sim_cluster *cluster, void *unused)
@@ -271,10 +269,7 @@ static void enlarge(struct sim_cluster *cluster)
 
 static bool lacks_dataset(struct sim_cluster *cluster, void *position)
 {
-    const unsigned node = *(unsigned *)position;
-
-    return replica_lacks_dataset(cluster->nodes[node].replica) &&
-           strcmp(step_info(cluster, node).snapshot_fetch, "none") == 0;
+    return replica_lacks_dataset(cluster->nodes[*(unsigned *)position].replica);
 }
 
 /* Only one node can hold the data. It gets the leadership, and the others drop their data before they fetch. */
@@ -285,6 +280,24 @@ static void outgrown_two(struct sim_cluster *cluster)
     shrink(cluster, 1);
     step_require(cluster, sim_cluster_run_until(cluster, lacks_dataset, &small, 20 * SECOND), "it makes room");
     step_expect_write(cluster, 20 * SECOND, "writes go on");
+    enlarge(cluster);
+}
+
+/* The leader crashes when only the voter without data has its last entries. So no other one can win the election. */
+static void outgrown_longest_log(struct sim_cluster *cluster)
+{
+    unsigned small = 2;
+
+    shrink(cluster, small);
+    step_require(cluster, sim_cluster_run_until(cluster, lacks_dataset, &small, 20 * SECOND), "it makes room");
+    step_expect_write(cluster, 20 * SECOND, "writes go on");
+    const unsigned leader = step_leader(cluster);
+    split(cluster, 1u << leader | 1u << small);
+    step_expect_write(cluster, 20 * SECOND, "a voter without data stores entries");
+    sim_node_crash(&cluster->nodes[leader]);
+    split(cluster, 0);
+    step_expect_write(cluster, 20 * SECOND, "it passes its log and the leadership on");
+    sim_node_start(&cluster->nodes[leader]);
     enlarge(cluster);
 }
 
@@ -316,6 +329,7 @@ const struct sim_scenario sim_scenarios_stall[] = {
     {"declined-apply", "a follower has no memory to apply an entry, and gets a snapshot", 3, 0, declined_apply},
     {"declined-election", "the leader crashes while a follower declines an entry", 3, 0, declined_election},
     {"outgrown-two", "two voters of three restart with too little memory for the data", 3, 0, outgrown_two},
+    {"outgrown-longest-log", "a voter without data has the longest log", 3, 0, outgrown_longest_log},
     {"outgrown-all", "all voters restart with too little memory, and later get more", 3, 0, outgrown_all},
     {0},
 };
