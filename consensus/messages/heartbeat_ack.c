@@ -119,7 +119,7 @@ void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *pe
                                                      .instant = replica_now_us(r),
                                                      .received = replica_core_received(r),
                                                      .wall_ms = r->env->ops->wall_ms(r->env),
-                                                     .applied = replica_has_only_log(r) ? 0 : r->apply.index,
+                                                     .applied = replica_lacks_dataset(r) ? 0 : r->apply.index,
                                                      .digest_index = digest.index,
                                                      .digest = digest.digest,
                                                      .formula = digest.formula,

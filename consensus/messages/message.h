@@ -107,12 +107,12 @@ struct message_ping {
 };
 
 struct message_heartbeat_ack {
-    uint64_t send_time; /* the send time of the frame being answered */
-    bool accepted;      /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
-    uint64_t instant;   /* the sender's own send instant */
-    uint64_t received;  /* the sender has received the leader's log up to here */
-    uint64_t wall_ms;   /* a sample of the sender's wall clock */
-    uint64_t applied;
+    uint64_t send_time;    /* the send time of the frame being answered */
+    bool accepted;         /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
+    uint64_t instant;      /* the sender's own send instant */
+    uint64_t received;     /* the sender has received the leader's log up to here */
+    uint64_t wall_ms;      /* a sample of the sender's wall clock */
+    uint64_t applied;      /* 0 while the sender has no dataset */
     uint64_t digest_index; /* the index of the sender's newest digest, or 0 if it has none */
     uint64_t digest;
     uint32_t formula; /* the digest's formula, from 1 */

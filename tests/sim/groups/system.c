@@ -172,6 +172,12 @@ uint64_t machine_memory_untouched(const struct memory_budget *budget)
     return 0;
 }
 
+uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_bytes, const char *root)
+{
+    (void)budget, (void)used_bytes, (void)root;
+    return UINT64_MAX;
+}
+
 void machine_memory_trim(void)
 {
 }
