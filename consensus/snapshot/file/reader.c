@@ -19,11 +19,14 @@
 #include "consensus/snapshot/file/internal.h"
 
 #define SPANS 3u
-#define IN_BYTES (384u << 10)
-#define OUT_BYTES (576u << 10)
+#define IN_BYTES (1u << 20)
+#define OUT_BYTES (2u << 20)
 #define SPAN_BLOCKS_MAX 512u
+/* Large spans are read faster. But a smaller payload may belong to a small node, and uses only a part of each. */
+#define LARGE_PAYLOAD_BYTES (256u << 20)
+#define SMALL_SPAN_PART 3u
 
-static_assert(IN_BYTES >= SNAPSHOT_CHUNK_BYTES_MAX + 2 * ENV_BLOCK);
+static_assert(IN_BYTES / SMALL_SPAN_PART >= SNAPSHOT_CHUNK_BYTES_MAX + 3 * ENV_BLOCK);
 static_assert(SPANS * (IN_BYTES + OUT_BYTES) <= SNAPSHOT_READER_BYTES);
 
 enum span_state { SPAN_FREE, SPAN_READING, SPAN_FULL, SPAN_UNPACKING, SPAN_READY };
@@ -153,6 +156,14 @@ static void unpack_done_cb(struct env_disk_req *req, enum env_status status)
     tick(reader);
 }
 
+/* Returns how much is used of a span's buffer of `bytes`, in whole disk blocks. */
+static size_t used_of(const struct snapshot_reader *reader, size_t bytes)
+{
+    const bool is_large = reader->file.trailer.end.payload_bytes >= LARGE_PAYLOAD_BYTES;
+
+    return is_large ? bytes : bytes / SMALL_SPAN_PART / ENV_BLOCK * ENV_BLOCK;
+}
+
 /* Find the blocks that were read as a whole. A damaged header ends the reading. */
 static void walk(struct snapshot_reader *reader, struct span *span)
 {
@@ -171,7 +182,7 @@ static void walk(struct snapshot_reader *reader, struct span *span)
             break;
         }
         size_t bytes = snapshot_block_bytes(block->stored_len);
-        if (at + bytes > span->in_len || out + block->payload_len > OUT_BYTES) {
+        if (at + bytes > span->in_len || out + block->payload_len > used_of(reader, OUT_BYTES)) {
             break;
         }
         at += bytes;
@@ -239,7 +250,7 @@ static void start_read(struct snapshot_reader *reader)
     uint64_t rest = reader->file.size - from;
     span->skip = (size_t)(reader->cursor.offset - from);
     span->in_offset = from;
-    span->in_len = rest < IN_BYTES ? (size_t)rest : IN_BYTES;
+    span->in_len = min_u64(rest, used_of(reader, IN_BYTES));
     const size_t copied = copy_overlap(span, &reader->spans[(reader->read + SPANS - 1) % SPANS]);
     span->state = SPAN_READING;
     span->last = false;
