@@ -51,6 +51,20 @@ def idle_connections_that_fill_a_node_leave_room_for_a_busy_one() -> None:
 
 
 @test
+def the_input_of_blocked_clients_that_have_gone_makes_room_for_a_larger_write() -> None:
+    """The node has stopped reading from them, so it can't see that they have closed."""
+    requests = Client.encode("BLPOP", "nothing", 0) + Client.encode("SET", "key", b"v" * 100000) * 20
+    with many_files(), full_nodes([128]) as (node,), node.client(TIMEOUT_S) as quiet:
+        quiet.send("BLPOP", "queue", 0)
+        while node.info("stats")["evicted_clients"] == "0":
+            with socket.create_connection((HOST, node.port), TIMEOUT_S) as link, contextlib.suppress(ConnectionError):
+                link.send(requests, socket.MSG_DONTWAIT)
+        expect_equal(node.once("SET", "key", b"v" * MIB), "OK", "the reply")
+        node.call("RPUSH", "queue", "job")
+        expect_equal(quiet.read(), [b"queue", b"job"], "the reply to a blocked client without further input")
+
+
+@test
 def one_read_of_very_many_tracked_keys_leaves_a_node_alive() -> None:
     with full_nodes([128]) as (node,):
         flood(node, 1, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON")

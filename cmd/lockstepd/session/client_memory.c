@@ -7,10 +7,12 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
+#include "cmd/lockstepd/session/waiting/wait.h"
 #include "cmd/lockstepd/session/watch.h"
 
 /* Idle connections that make room leave so much more, so that not every new one is the next to go. */
 #define SPARE_BYTES ((uint64_t)256 * 1024)
+#define PILED_BYTES ((size_t)16 * 1024)
 
 size_t client_memory_bytes(const void *session)
 {
@@ -20,18 +22,33 @@ size_t client_memory_bytes(const void *session)
            s->subscription_bytes + tracking_bytes(s) + s->replies.waiting_bytes + submit_bytes(s);
 }
 
-/* The sizes of the clients whose CLIENT NO-EVICT is the same. All are 0 if there is none. */
+/* The clients from which victims are chosen. */
+struct choice {
+    bool no_evict;
+    bool only_piled; /* only blocked clients with much input after their command */
+};
+
+/* Returns the size of a client, or 0 if it is not one of them. */
+static size_t size_in(struct choice choice, const struct session *s)
+{
+    const bool is_in = s->settings.no_evict == choice.no_evict &&
+                       (!choice.only_piled || (conn_query_bytes(s->conn) >= PILED_BYTES && session_is_blocked(s)));
+
+    return is_in ? conn_counted(s->conn) : 0;
+}
+
+/* The sizes of some clients. All are 0 if there is none. */
 struct sizes {
     size_t least, most;
     uint64_t n, sum;
 };
 
-static struct sizes sizes_of(const struct sessions *owner, bool no_evict)
+static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
 {
     struct sizes all = {0};
 
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        const size_t bytes = s->settings.no_evict == no_evict ? conn_counted(s->conn) : 0;
+        const size_t bytes = size_in(choice, s);
         if (bytes > 0) {
             all.least = all.n++ > 0 ? min_u64(all.least, bytes) : bytes;
             all.most = max_u64(all.most, bytes);
@@ -67,23 +84,30 @@ static void evict(struct session *s, uint64_t limit, bool is_given)
  * have gone.
  *
  * If idle connections alone nearly fill what the node has for clients, each one that sends a request would be the
- * largest, and none would be served. Then the idle ones make room instead, for up to a quarter of the limit. */
+ * largest, and none would be served. Then the idle ones make room instead, for up to a quarter of the limit.
+ *
+ * The node stops reading from a blocked client whose input piles up, so it can't see when that client has gone. Such
+ * clients count as one, or they would keep out every larger request for minutes. */
 static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
     const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
     const bool is_chosen = is_given && owner->config->maxmemory_clients != 0;
     struct sizes all;
 
-    while (exceeds(owner, limit) && (all = sizes_of(owner, no_evict)).n > 0) {
+    while (exceeds(owner, limit) && (all = sizes_of(owner, (struct choice){no_evict, false})).n > 0) {
+        const struct sizes piled = sizes_of(owner, (struct choice){no_evict, true});
+        const struct choice choice = {no_evict, !is_chosen && piled.sum > all.most};
         const uint64_t idle = all.n * all.least;
-        const bool takes_idle = !is_chosen && idle > limit - limit / 8 && all.sum - idle <= limit / 4;
-        const size_t from = takes_idle ? all.least : all.most - all.most / 32;
+        const bool takes_idle =
+            !is_chosen && !choice.only_piled && idle > limit - limit / 8 && all.sum - idle <= limit / 4;
+        const size_t most = choice.only_piled ? piled.most : all.most;
+        const size_t from = takes_idle ? all.least : most - most / 32;
         const size_t to = takes_idle ? all.least + all.least / 4 : SIZE_MAX;
         const uint64_t aim = takes_idle ? limit - min_u64(SPARE_BYTES, limit / 8) : limit;
 
         for (struct list *l = owner->all.prev; l != &owner->all && exceeds(owner, aim); l = l->prev) {
             struct session *s = LIST_OWNER(l, struct session, link);
-            if (s->settings.no_evict == no_evict && conn_counted(s->conn) >= from && conn_counted(s->conn) <= to) {
+            if (size_in(choice, s) >= from && size_in(choice, s) <= to) {
                 evict(s, limit, is_given);
             }
         }
