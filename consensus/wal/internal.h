@@ -48,7 +48,7 @@ struct wal_segment {
     uint64_t space_end; /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
     bool dead;          /* the segment is obsolete, since a durable reset record follows it */
     bool is_damaged;    /* set by wal_mark_damaged */
-    uint32_t *sums;     /* owned checksums of the sectors within its capacity (sectors.h); if NULL, it is not reused */
+    uint32_t *sums;     /* owned checksums (sectors.h), valid within its capacity; if NULL, it is not reused */
 };
 
 /* One disk write: whole blocks of one segment, beginning with the part of a block that was written before. */
@@ -262,7 +262,7 @@ struct wal_segment *wal_segment_of(const struct wal *wal, uint32_t generation);
 bool wal_segments_reserve(struct wal *wal, size_t extra);
 /* Add a segment at the end. Memory must have been reserved. */
 struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint64_t size);
-/* Gives the `sums` of a zero-filled segment, or NULL if out of memory. */
+/* Gives the `sums` of a zero-filled segment, with room for all blocks of its file, or NULL if out of memory. */
 uint32_t *wal_sums_new(uint64_t size);
 /* Make new segments large enough for a record of `bytes`. It may be larger than any before. */
 void wal_segments_fit(struct wal *wal, size_t bytes);

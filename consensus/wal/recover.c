@@ -18,7 +18,8 @@
  * recovery can tell which sectors were written.
  *
  * The records that were read may not be durable yet: after a crash of the process alone, the system may have them only
- * in memory. So the blocks of all records above M are written again before they count as durable.
+ * in memory. So the blocks of all records above M are written again before they count as durable. This is
+ * done in chunks. A power cut between two of them leaves some sectors old and some new, as it may within one write.
  *
  * If old segments were removed, the log begins with a later one. Its header says where the log continues, and the
  * newest snapshot has to cover the entries before it: wal_config.start_index. */
@@ -28,6 +29,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/number.h"
 #include "consensus/wal/recovery.h"
 
 void wal_explain(struct wal_recovery *rec, const char *format, ...)
@@ -36,6 +38,15 @@ void wal_explain(struct wal_recovery *rec, const char *format, ...)
     va_start(args, format);
     vsnprintf(rec->error, WAL_ERROR_BYTES, format, args);
     va_end(args);
+}
+
+enum wal_status wal_explain_read(struct wal_recovery *rec, uint32_t generation, enum env_status status)
+{
+    if (status != ENV_NO_MEMORY) {
+        wal_explain(rec, "can't read wal-%08x: the disk reports an error. Check the disk, then start this node again",
+                    generation);
+    }
+    return wal_status_of(status);
 }
 
 static void list_cb(void *ctx, const char *name, uint64_t size)
@@ -200,6 +211,62 @@ static enum wal_status adopt_files(struct wal_recovery *rec)
     return WAL_OK;
 }
 
+/* Read `len` bytes of the tail again, with zeros after the end of the log. Fails if a sector differs from what the scan
+ * has verified, since writing it would damage the log. */
+static enum env_status read_tail(const struct wal_recovery *rec, uint64_t offset, uint8_t *buf, size_t len)
+{
+    const struct wal_segment *segment = &rec->wal->segments[rec->wal->current];
+    struct wal_image image = {.env = rec->wal->env, .file = segment->file};
+    const size_t used = min_u64(saturating_sub(rec->end_offset, offset), len);
+    enum env_status status = wal_image_read(&image, offset, buf, wal_round_block(used));
+
+    for (size_t at = 0; at < used && status == ENV_OK; at += WAL_SECTOR) {
+        uint32_t sum;
+        wal_sectors_sum(&sum, buf + at, WAL_SECTOR);
+        status = sum == segment->sums[(offset + at) / WAL_SECTOR] ? ENV_OK : ENV_IO;
+    }
+    memset(buf + used, 0, len - used);
+    return status;
+}
+
+/* Write a chunk of the tail again if that is needed, and keep the last, partial block for the next write. */
+static enum wal_status restore_chunk(struct wal_recovery *rec, uint64_t offset, uint8_t *buf, size_t len)
+{
+    struct wal *wal = rec->wal;
+    struct wal_segment *segment = &wal->segments[wal->current];
+    enum env_status status = read_tail(rec, offset, buf, len);
+
+    if (status != ENV_OK) {
+        return wal_explain_read(rec, segment->generation, status);
+    }
+    if (offset <= rec->end_offset && rec->end_offset < offset + len) {
+        wal->last_block_used = (size_t)(rec->end_offset % ENV_BLOCK);
+        memcpy(wal->last_block, buf + (rec->end_offset - offset) - wal->last_block_used, wal->last_block_used);
+    }
+    if (rec->seq > rec->mark || rec->erases) {
+        status = wal->env->ops->write_sync(wal->env, segment->file, offset, buf, len);
+        if (status != ENV_OK) {
+            wal_explain(rec, "can't write to wal-%08x", segment->generation);
+            return wal_status_of(status);
+        }
+        wal_sectors_sum(segment->sums + offset / WAL_SECTOR, buf, len);
+    }
+    return WAL_OK;
+}
+
+static enum wal_status restore_tail(struct wal_recovery *rec)
+{
+    const size_t chunk = wal_window_bytes(rec->wal->segments[rec->wal->current].size);
+    uint8_t *buf = aligned_alloc(ENV_BLOCK, chunk);
+    enum wal_status status = buf != NULL ? WAL_OK : WAL_NO_MEMORY;
+
+    for (uint64_t at = rec->tail_offset; at < rec->tail_end && status == WAL_OK; at += chunk) {
+        status = restore_chunk(rec, at, buf, min_u64(rec->tail_end - at, chunk));
+    }
+    free(buf);
+    return status;
+}
+
 /* Make durable what was read above the mark, and set the state from which wal_append continues. */
 static enum wal_status resume(struct wal_recovery *rec)
 {
@@ -213,27 +280,14 @@ static enum wal_status resume(struct wal_recovery *rec)
                  rec->end_generation, (unsigned long long)rec->end_offset, (unsigned long long)wal->index.last);
         env->ops->log(env, 1, text);
     }
-    if (rec->seq > rec->mark || rec->erases) {
-        struct wal_segment *segment = &wal->segments[wal->current];
-        enum env_status status = env->ops->write_sync(env, segment->file, rec->tail_offset, rec->tail, rec->tail_len);
-        if (status != ENV_OK) {
-            wal_explain(rec, "can't write to wal-%08x", segment->generation);
-            return wal_status_of(status);
-        }
-        const uint64_t capacity = wal_capacity(segment->size);
-        if (rec->erases && rec->tail_offset + rec->tail_len <= capacity) {
-            wal_sectors_sum(segment->sums + rec->tail_offset / WAL_SECTOR, rec->tail, rec->tail_len);
-        }
+    const enum wal_status status = restore_tail(rec);
+    if (status != WAL_OK) {
+        return status;
     }
     wal->seq = rec->seq;
     wal->durable_seq = rec->seq;
     wal->chain = rec->chain;
     wal->durable = wal->index.last;
-    if (rec->n_used > 0) {
-        wal->last_block_used = (size_t)(rec->end_offset % ENV_BLOCK);
-        size_t start = (size_t)(rec->end_offset / ENV_BLOCK * ENV_BLOCK - rec->tail_offset);
-        memcpy(wal->last_block, rec->tail + start, wal->last_block_used);
-    }
     if (!rec->salt_known) {
         wal->salt = (uint32_t)env->ops->random(env);
     }
@@ -271,8 +325,5 @@ enum wal_status wal_recover(struct wal *wal, char error[WAL_ERROR_BYTES])
         free(rec.files[i].sums);
     }
     free(rec.files);
-    free(rec.buf);
-    free(rec.offsets);
-    free(rec.tail);
     return status;
 }

@@ -25,11 +25,8 @@ struct wal_recovery {
     bool no_memory;
     bool salt_known;
 
-    uint8_t *buf; /* the segment being scanned */
-    size_t buf_cap;
-    uint32_t *offsets; /* the offsets of that segment's records, in units of 8 bytes */
-    size_t n_offsets;
-    size_t offsets_cap;
+    struct wal_image image; /* the file being scanned */
+    uint64_t *block_seqs; /* for each of its blocks, the sequence number of the first record that begins there, or 0 */
 
     uint64_t seq; /* sequence number of the last record in the chain */
     uint64_t chain;
@@ -43,11 +40,9 @@ struct wal_recovery {
     bool has_remains;      /* something was written after the end */
     bool is_unexplained;   /* a power cut can't explain those remains */
 
-    uint8_t *tail; /* blocks of the last used segment from the first unmarked record on, and up to its last remains */
-    size_t tail_cap;
-    size_t tail_len;
-    uint64_t tail_offset;
-    bool erases; /* `tail` has zeros in the place of remains */
+    /* The tail: the blocks of the last used segment from the first unmarked record on, up to its last remains. */
+    uint64_t tail_offset, tail_end;
+    bool erases; /* there are remains in it, which are replaced by zeros */
 };
 
 /* scan.c: read all files, and follow the chain of records to its end. Refuses a log in which anything durable is
@@ -56,10 +51,7 @@ enum wal_status wal_scan(struct wal_recovery *rec);
 
 /* recover.c: set the error's text. */
 void wal_explain(struct wal_recovery *rec, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-static inline size_t wal_round_block(uint64_t n)
-{
-    return (size_t)((n + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK);
-}
+/* recover.c: report that a file can't be read. */
+enum wal_status wal_explain_read(struct wal_recovery *rec, uint32_t generation, enum env_status status);
 
 #endif

@@ -4,27 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
-#include "base/swappable.h"
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
-
-/* Grow a scratch buffer without keeping its contents. The dataset is loaded, and may leave no memory for a segment. */
-static bool scratch(uint8_t **buf, size_t *cap, size_t need)
-{
-    if (need <= *cap) {
-        return true;
-    }
-    uint8_t *grown = swappable_aligned_alloc(ENV_BLOCK, need);
-    if (grown == NULL) {
-        return false;
-    }
-    free(*buf);
-    *buf = grown;
-    *cap = need;
-    return true;
-}
 
 static enum wal_status open_file(struct wal_recovery *rec, struct wal_found *found)
 {
@@ -42,27 +24,14 @@ static enum wal_status open_file(struct wal_recovery *rec, struct wal_found *fou
         return WAL_CORRUPT;
     }
     found->sums = wal_sums_new(found->size);
-    const size_t len = wal_round_block(found->size > 0 ? found->size : 1);
-    return found->sums != NULL && scratch(&rec->buf, &rec->buf_cap, len) ? WAL_OK : WAL_NO_MEMORY;
-}
-
-static struct wal_image image_of(const struct wal_recovery *rec, const struct wal_found *found)
-{
-    return (struct wal_image){rec->buf, found->size, found->generation, rec->wal->salt};
-}
-
-/* Read the file whole into rec->buf, zero-filled up to a block's end. */
-static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
-{
-    const size_t len = wal_round_block(found->size > 0 ? found->size : 1);
-    const enum env_status status = wal_file_read(rec->wal->env, found->file, 0, rec->buf, len);
-    if (status != ENV_OK) {
-        wal_explain(rec, "can't read wal-%08x: the disk reports an error. Check the disk, then start this node again",
-                    found->generation);
-        return wal_status_of(status);
-    }
-    wal_sectors_sum(found->sums, rec->buf, (size_t)wal_capacity(found->size));
-    return WAL_OK;
+    rec->block_seqs = calloc(found->size / ENV_BLOCK + 1, sizeof *rec->block_seqs);
+    rec->image = (struct wal_image){.env = env,
+                                    .file = found->file,
+                                    .size = found->size,
+                                    .generation = found->generation,
+                                    .salt = rec->wal->salt,
+                                    .sums = found->sums};
+    return found->sums != NULL && rec->block_seqs != NULL && wal_image_init(&rec->image) ? WAL_OK : WAL_NO_MEMORY;
 }
 
 /* A cheap test for a spare that follows another one, so that not all spares are read in full: the file has its checksum
@@ -70,37 +39,25 @@ static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
 static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
 {
     struct env *env = rec->wal->env;
-    const struct wal_image image = image_of(rec, found);
-    const size_t capacity = (size_t)wal_capacity(found->size);
+    _Alignas(ENV_BLOCK) uint8_t block[ENV_BLOCK];
     struct wal_header header;
 
     return rec->wal->config.is_checked && found > rec->files && found[-1].blank && found->size % ENV_BLOCK == 0 &&
-           capacity > 0 && env->ops->read_sync(env, found->file, 0, rec->buf, ENV_BLOCK) == ENV_OK &&
-           wal_header_decode(rec->buf, &header) == WAL_HEADER_OK && header.generation < found->generation &&
-           env->ops->read_sync(env, found->file, capacity, rec->buf, (size_t)found->size - capacity) == ENV_OK &&
-           wal_table_decode(rec->buf, &image, found->sums);
+           wal_capacity(found->size) > 0 && env->ops->read_sync(env, found->file, 0, block, ENV_BLOCK) == ENV_OK &&
+           wal_header_decode(block, &header) == WAL_HEADER_OK && header.generation < found->generation &&
+           wal_table_decode(&rec->image, found->sums);
 }
 
 /* The chain ends at `at`: determine whether a power cut explains that, or nothing more was written. */
-static void classify_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
+static void classify_end(struct wal_recovery *rec, size_t at)
 {
-    const struct wal_image image = image_of(rec, found);
-    const bool is_end = wal_image_is_torn(&image, at) ||
-                        (at > WAL_HEADER_BYTES && wal_image_is_non_record(&image, at, rec->chain)) ||
-                        (at == 0 && rec->n_used > 0 && !wal_image_was_begun(&image));
+    struct wal_image *image = &rec->image;
+    const bool is_end = wal_image_is_torn(image, at) ||
+                        (at > WAL_HEADER_BYTES && wal_image_is_non_record(image, at, rec->chain)) ||
+                        (at == 0 && rec->n_used > 0 && !wal_image_was_begun(image));
 
     rec->is_unexplained =
         rec->is_unexplained || (rec->wal->config.is_checked && !is_end && !PLANT(PLANT_DAMAGE_AS_TORN));
-}
-
-static bool note_offset(struct wal_recovery *rec, size_t offset)
-{
-    if (rec->n_offsets == rec->offsets_cap &&
-        !ARRAY_RESIZE(rec->offsets, rec->offsets_cap, rec->offsets_cap == 0 ? 1024 : rec->offsets_cap * 2)) {
-        return false;
-    }
-    rec->offsets[rec->n_offsets++] = (uint32_t)(offset / 8);
-    return true;
 }
 
 static void note_index(struct wal_found *found, uint64_t index)
@@ -185,21 +142,19 @@ static bool continues(const struct wal_recovery *rec, const struct wal_found *fo
 static enum wal_status walk(struct wal_recovery *rec, struct wal_found *found, size_t *end)
 {
     size_t at = WAL_HEADER_BYTES;
-    rec->n_offsets = 0;
     while (at + WAL_RECORD_BYTES <= found->size) {
         struct wal_record record;
-        const uint8_t *bytes = rec->buf + at;
-        if (!wal_record_decode(bytes, &record) ||
+        if (!wal_record_decode(wal_image_at(&rec->image, at, WAL_RECORD_BYTES), &record) ||
             !continues(rec, found, &record, (size_t)found->size - at - WAL_RECORD_BYTES) ||
-            !wal_record_body_ok(&record, bytes + WAL_RECORD_BYTES)) {
+            !wal_image_body_ok(&rec->image, at, &record)) {
             break;
         }
         enum wal_status status = accept(rec, found, &record, at);
         if (status != WAL_OK) {
             return status;
         }
-        if (!note_offset(rec, at)) {
-            return WAL_NO_MEMORY;
+        if (rec->block_seqs[at / ENV_BLOCK] == 0) {
+            rec->block_seqs[at / ENV_BLOCK] = record.seq;
         }
         rec->seq = record.seq;
         rec->chain = record.check;
@@ -212,18 +167,26 @@ static enum wal_status walk(struct wal_recovery *rec, struct wal_found *found, s
     return WAL_OK;
 }
 
-/* Look for intact records after the end of the chain in this segment, since they say what was durable. */
-static void search_behind(struct wal_recovery *rec, const struct wal_found *found, size_t from)
+/* Look for intact records after the end of the chain in this segment, since they say what was durable. Returns the end
+ * of the last sector from `from` on that a write has reached, or `from` if there is none. */
+static size_t search_behind(struct wal_recovery *rec, size_t from)
 {
     static const uint8_t zeros[ENV_BLOCK];
-    for (size_t at = from; at + WAL_RECORD_BYTES <= found->size; at += 8) {
-        if (at % ENV_BLOCK == 0 && memcmp(rec->buf + at, zeros, ENV_BLOCK) == 0) {
+    struct wal_image *image = &rec->image;
+    size_t written_end = from;
+
+    for (size_t at = from; at + WAL_RECORD_BYTES <= image->size; at += 8) {
+        if (at % ENV_BLOCK == 0 && memcmp(wal_image_at(image, at, ENV_BLOCK), zeros, ENV_BLOCK) == 0) {
             at += ENV_BLOCK - 8; /* most of a new segment is empty */
             continue;
         }
+        if ((at == from || at % WAL_SECTOR == 0) && !wal_image_is_unwritten(image, at)) {
+            written_end = (at / WAL_SECTOR + 1) * WAL_SECTOR;
+        }
         struct wal_record record;
-        if (!wal_record_maybe(rec->buf + at, found->generation, rec->wal->salt, !rec->salt_known) ||
-            !wal_record_decode(rec->buf + at, &record)) {
+        const uint8_t *bytes = wal_image_at(image, at, WAL_RECORD_BYTES);
+        if (!wal_record_maybe(bytes, image->generation, image->salt, !rec->salt_known) ||
+            !wal_record_decode(bytes, &record)) {
             continue;
         }
         rec->has_remains = true;
@@ -234,42 +197,33 @@ static void search_behind(struct wal_recovery *rec, const struct wal_found *foun
             rec->behind_index = record.index;
         }
     }
+    return written_end;
 }
 
-/* Keep the blocks that hold records above the mark, and the last, partial block, which the next write continues. What
- * was written after `end` is kept as zeros. In a segment that an older version has reused, that is all the rest. */
-static bool keep_tail(struct wal_recovery *rec, struct wal_found *found, const struct wal_header *header, size_t end)
+/* The chain ends at `end`. Find the blocks that hold records above the mark, the last, partial block, which the next
+ * write continues, and what was written after `end`. In a segment that an older version has reused, that is all the
+ * rest. */
+static void find_tail(struct wal_recovery *rec, size_t end)
 {
-    const struct wal_image image = image_of(rec, found);
-    const size_t to = (size_t)wal_image_written_end(&image, end);
-    size_t from = end;
-    if (rec->seq > rec->mark) {
-        uint64_t first = rec->mark + 1 > header->first_seq ? rec->mark + 1 : header->first_seq;
-        from = (size_t)rec->offsets[first - header->first_seq] * 8;
+    rec->has_remains = end % WAL_SECTOR != 0 && !wal_image_is_unwritten(&rec->image, end);
+    const size_t to = search_behind(rec, end);
+    size_t block = end / ENV_BLOCK;
+
+    while (rec->seq > rec->mark && (rec->block_seqs[block] == 0 || rec->block_seqs[block] > rec->mark + 1)) {
+        assert(block > 0);
+        block--;
     }
-    from = from / ENV_BLOCK * ENV_BLOCK;
-    const size_t len = wal_round_block(to) - from;
-    if (!scratch(&rec->tail, &rec->tail_cap, len > 0 ? len : ENV_BLOCK)) {
-        return false;
-    }
-    memcpy(rec->tail, rec->buf + from, end - from);
-    memset(rec->tail + (end - from), 0, len - (end - from));
-    rec->tail_offset = from;
-    rec->tail_len = len;
+    rec->tail_offset = block * ENV_BLOCK;
+    rec->tail_end = wal_round_block(to);
     rec->erases = to > end;
-    rec->has_remains = rec->has_remains || (rec->erases && rec->wal->config.is_checked) ||
-                       (end % WAL_SECTOR != 0 && !wal_image_is_unwritten(&image, end));
-    return true;
+    rec->has_remains = rec->has_remains || (rec->erases && rec->wal->config.is_checked);
 }
 
 /* A file without a header of its own. It is a spare if all its sectors can be recognized as unwritten. */
 static enum wal_status scan_unused(struct wal_recovery *rec, struct wal_found *found)
 {
-    const struct wal_image image = image_of(rec, found);
-
     rec->ended = true;
-    search_behind(rec, found, 0);
-    found->blank = wal_image_written_end(&image, 0) == 0;
+    found->blank = search_behind(rec, 0) == 0;
     return WAL_OK;
 }
 
@@ -304,7 +258,7 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
         wal_explain(rec, "wal-%08x was shortened to %llu bytes", found->generation, (unsigned long long)found->size);
         return WAL_CORRUPT;
     }
-    wal->salt = header->salt;
+    wal->salt = rec->image.salt = header->salt;
     rec->salt_known = true;
     if (found == rec->files && found->generation > 1 && !begin_late(rec, found, header)) {
         return WAL_CORRUPT;
@@ -316,7 +270,7 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     if (rec->ended || header->first_seq != rec->seq + 1 || header->prev != rec->chain) {
         rec->contradicted = true;
         rec->ended = true;
-        search_behind(rec, found, WAL_HEADER_BYTES);
+        (void)search_behind(rec, WAL_HEADER_BYTES);
         return WAL_OK;
     }
     if (header->mark > rec->mark) {
@@ -329,29 +283,17 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     }
     rec->end_generation = found->generation;
     rec->end_offset = end;
-    rec->has_remains = rec->is_unexplained = false;
-    classify_end(rec, found, end);
-    search_behind(rec, found, end);
+    rec->is_unexplained = false;
+    classify_end(rec, end);
+    find_tail(rec, end);
     rec->n_used++;
-    return keep_tail(rec, found, header, end) ? WAL_OK : WAL_NO_MEMORY;
+    return WAL_OK;
 }
 
-static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
+static enum wal_status scan_image(struct wal_recovery *rec, struct wal_found *found)
 {
-    enum wal_status status = open_file(rec, found);
-    if (status != WAL_OK) {
-        return status;
-    }
-    if (is_further_spare(rec, found)) {
-        found->blank = true;
-        return WAL_OK;
-    }
-    status = load(rec, found);
-    if (status != WAL_OK) {
-        return status;
-    }
     struct wal_header header;
-    switch (wal_header_decode(rec->buf, &header)) {
+    switch (wal_image_header(&rec->image, &header)) {
     case WAL_HEADER_OK:
         return scan_used(rec, found, &header);
     case WAL_HEADER_NEWER:
@@ -367,10 +309,27 @@ static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
         return WAL_CORRUPT;
     }
     if (!rec->ended) {
-        classify_end(rec, found, 0);
+        classify_end(rec, 0);
         rec->end_generation = rec->n_used == 0 ? found->generation : rec->end_generation;
     }
     return scan_unused(rec, found);
+}
+
+static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
+{
+    enum wal_status status = open_file(rec, found);
+
+    if (status == WAL_OK && is_further_spare(rec, found)) {
+        found->blank = true;
+    } else if (status == WAL_OK) {
+        status = scan_image(rec, found);
+        const enum env_status read = wal_image_finish(&rec->image);
+        status = read == ENV_OK ? status : wal_explain_read(rec, found->generation, read);
+    }
+    wal_image_fini(&rec->image);
+    free(rec->block_seqs);
+    rec->block_seqs = NULL;
+    return status;
 }
 
 static void close_file(struct wal_recovery *rec, struct wal_found *found)

@@ -4,9 +4,7 @@
 
 #include <xxhash.h>
 
-#include "consensus/env.h"
 #include "consensus/little_endian.h"
-#include "consensus/wal/format.h"
 
 /* Each sector of the table has this many checksums, and then one of its own. */
 #define ROW_SUMS 126u
@@ -82,11 +80,15 @@ static uint64_t row_check(const uint8_t *row, const struct wal_image *segment, u
     return XXH3_64bits_withSeed(row, ROW_CHECK, ((uint64_t)segment->generation << 32 | number) ^ segment->salt);
 }
 
-static bool row_is_intact(const uint8_t *table, const struct wal_image *segment, uint64_t number)
+/* Returns the row with the checksum of a sector. */
+static const uint8_t *row_of(struct wal_image *segment, uint64_t sector)
 {
-    const uint8_t *row = table + number * WAL_SECTOR;
+    return wal_image_table_at(segment, wal_capacity(segment->size) + sector / ROW_SUMS * WAL_SECTOR);
+}
 
-    return le_get64(row + ROW_CHECK) == row_check(row, segment, number);
+static bool row_is_intact(const uint8_t *row, const struct wal_image *segment, uint64_t sector)
+{
+    return le_get64(row + ROW_CHECK) == row_check(row, segment, sector / ROW_SUMS);
 }
 
 static size_t table_offset_of(uint64_t sector)
@@ -108,36 +110,44 @@ void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uin
     }
 }
 
-bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uint32_t *sums)
+bool wal_table_decode(struct wal_image *segment, uint32_t *sums)
 {
-    for (uint64_t i = 0; i < wal_capacity(segment->size) / WAL_SECTOR; i++) {
-        if (i % ROW_SUMS == 0 && !row_is_intact(table, segment, i / ROW_SUMS)) {
+    const uint64_t n = wal_capacity(segment->size) / WAL_SECTOR;
+
+    for (uint64_t first = 0; first < n; first += ROW_SUMS) {
+        const uint8_t *row = row_of(segment, first);
+        if (!row_is_intact(row, segment, first)) {
             return false;
         }
-        sums[i] = le_get32(table + table_offset_of(i));
+        for (uint64_t i = 0; i < ROW_SUMS && first + i < n; i++) {
+            sums[first + i] = le_get32(row + i * 4);
+        }
     }
     return true;
 }
 
-bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at)
+bool wal_image_is_unwritten(struct wal_image *image, uint64_t at)
 {
-    const uint64_t capacity = wal_capacity(image->size), sector = at / WAL_SECTOR;
-    const uint8_t *table = image->bytes + capacity;
+    const uint64_t sector = at / WAL_SECTOR;
+    const size_t len = WAL_SECTOR - at % WAL_SECTOR;
 
-    if (at >= capacity || memcmp(image->bytes + at, zeros, WAL_SECTOR - at % WAL_SECTOR) == 0) {
+    if (at >= wal_capacity(image->size) || memcmp(wal_image_at(image, at, len), zeros, len) == 0) {
         return true;
     }
-    /* The write that has ended in the middle of a sector has filled it with zeros. */
-    return at % WAL_SECTOR == 0 && le_get32(table + table_offset_of(sector)) == sum_of(image->bytes + at) &&
-           row_is_intact(table, image, sector / ROW_SUMS);
+    if (len < WAL_SECTOR) {
+        return false; /* the write that has ended in the middle of a sector has filled it with zeros */
+    }
+    const uint32_t sum = sum_of(wal_image_at(image, at, len));
+    const uint8_t *row = row_of(image, sector);
+    return le_get32(row + sector % ROW_SUMS * 4) == sum && row_is_intact(row, image, sector);
 }
 
-bool wal_image_is_torn(const struct wal_image *image, uint64_t at)
+bool wal_image_is_torn(struct wal_image *image, uint64_t at)
 {
     struct wal_record record;
     uint64_t end = at + WAL_RECORD_BYTES;
 
-    if (end <= wal_capacity(image->size) && wal_record_decode(image->bytes + at, &record) &&
+    if (end <= wal_capacity(image->size) && wal_record_decode(wal_image_at(image, at, WAL_RECORD_BYTES), &record) &&
         record.salt == image->salt && record.generation == image->generation) {
         end = at + wal_record_size(record.len);
         if (end > wal_capacity(image->size)) {
@@ -152,7 +162,7 @@ bool wal_image_is_torn(const struct wal_image *image, uint64_t at)
     return false;
 }
 
-bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_t check)
+bool wal_image_is_non_record(struct wal_image *image, uint64_t at, uint64_t check)
 {
     struct wal_record record;
 
@@ -160,16 +170,6 @@ bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_
     if (at % WAL_SECTOR == 0 || at % WAL_SECTOR + LINK_END > WAL_SECTOR || at + WAL_RECORD_BYTES > image->size) {
         return false;
     }
-    (void)wal_record_decode(image->bytes + at, &record);
+    (void)wal_record_decode(wal_image_at(image, at, WAL_RECORD_BYTES), &record);
     return record.prev != check && record.salt != image->salt && record.generation != image->generation;
-}
-
-uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at)
-{
-    uint64_t end = wal_capacity(image->size);
-
-    while (end > at && wal_image_is_unwritten(image, end - WAL_SECTOR > at ? end - WAL_SECTOR : at)) {
-        end -= WAL_SECTOR;
-    }
-    return end > at ? end : at;
 }

@@ -1,4 +1,4 @@
-/* Checksums of a segment's sectors. Pure functions over memory. Format: docs/internals/FORMATS.md, section WAL.
+/* Checksums of a segment's sectors, and which of them were written. Format: docs/internals/FORMATS.md, section WAL.
  *
  * A power cut leaves each sector of a write wholly old or wholly new. So a bad record of which no sector is old was
  * written in full, and damaged later. In a new segment, old sectors are zeros. A reused segment has the bytes of its
@@ -8,9 +8,7 @@
 #ifndef LOCKSTEP_CONSENSUS_WAL_SECTORS_H
 #define LOCKSTEP_CONSENSUS_WAL_SECTORS_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "consensus/wal/image.h"
 
 #define WAL_SECTOR 512u
 
@@ -19,26 +17,17 @@ uint64_t wal_capacity(uint64_t size);
 /* Compute the checksums of the whole sectors in `bytes`. The checksum of a sector of zeros is 0. */
 void wal_sectors_sum(uint32_t *sums, const uint8_t *bytes, size_t len);
 
-/* A segment's file in memory. */
-struct wal_image {
-    uint8_t *bytes; /* zero-filled up to the end of a block */
-    uint64_t size;
-    uint32_t generation, salt;
-};
-
-/* Encode the table of a segment into `table`, which has size - wal_capacity(size) bytes. `segment->bytes` is unused. */
+/* Encode the table of a segment into `table`, which has size - wal_capacity(size) bytes. Reads nothing. */
 void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uint32_t *sums);
-/* Decode a segment's table. Returns false if `table` is not a whole table of this segment. */
-bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uint32_t *sums);
+/* Decode a segment's table. Returns false if the file has no whole table of this segment. */
+bool wal_table_decode(struct wal_image *segment, uint32_t *sums);
 
 /* True if no write has reached the bytes from `at` to the end of their sector. */
-bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at);
+bool wal_image_is_unwritten(struct wal_image *image, uint64_t at);
 /* True if a power cut explains why no intact record begins at `at`: some sector of that record was never written. */
-bool wal_image_is_torn(const struct wal_image *image, uint64_t at);
+bool wal_image_is_torn(struct wal_image *image, uint64_t at);
 /* True if the bytes at `at`, where an intact record with the checksum `check` ends, have never been a record. They have
  * no trace of one, although their sector, which a disk damages only as a whole, is intact. */
-bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_t check);
-/* Returns the end of the last sector from `at` on that a write has reached, or `at` if there is none. */
-uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at);
+bool wal_image_is_non_record(struct wal_image *image, uint64_t at, uint64_t check);
 
 #endif

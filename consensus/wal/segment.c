@@ -42,7 +42,7 @@ struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint
 
 uint32_t *wal_sums_new(uint64_t size)
 {
-    return calloc(wal_capacity(size) / WAL_SECTOR + 1, sizeof(uint32_t));
+    return calloc((size + ENV_BLOCK) / WAL_SECTOR, sizeof(uint32_t));
 }
 
 void wal_segments_fit(struct wal *wal, size_t bytes)

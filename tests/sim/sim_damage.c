@@ -68,12 +68,20 @@ static uint64_t first_change(const struct damage *d)
     return at;
 }
 
+static struct wal_image image_of(const struct sim_file *file, uint32_t generation)
+{
+    return (struct wal_image){.size = file->size,
+                              .generation = generation,
+                              .salt = le_get32(file->data + SALT_AT),
+                              .window = {.bytes = file->data, .len = file->size}};
+}
+
 /* A record that no checkpoint covers yet may only get a flipped bit, and only if none of its sectors looks unwritten.
  */
 static bool may_damage_log(const struct sim_node *node, const struct damage *d, uint32_t generation)
 {
     const struct wal_end vouched = vouched_end(&node->disk);
-    const struct wal_image image = {d->file->data, d->file->size, generation, le_get32(d->file->data + SALT_AT)};
+    struct wal_image image = image_of(d->file, generation);
     const uint64_t changed = first_change(d);
     struct wal_hit hit;
 
@@ -132,7 +140,7 @@ static struct sim_file *draw_file(const struct sim_disk *disk, struct sim_random
 /* Half of the time one of the last two that are in use. */
 static uint64_t draw_block(const struct sim_file *file, struct sim_random *random)
 {
-    struct wal_image image = {file->data, file->size, 0, le_get32(file->data + SALT_AT)};
+    struct wal_image image = image_of(file, 0);
     uint64_t n = file->size / ENV_BLOCK;
     struct wal_hit hit;
 

@@ -370,10 +370,11 @@ START_TEST(a_table_has_the_bytes_of_the_golden_file)
     wal_table_encode(table, &segment, sums);
     ck_assert_uint_eq(golden_read("wal-table.hex", golden, sizeof golden), ENV_BLOCK);
     ck_assert_mem_eq(table, golden, ENV_BLOCK);
-    ck_assert(wal_table_decode(golden, &segment, read));
+    segment.window = (struct wal_window){.bytes = golden, .offset = ENV_BLOCK, .len = ENV_BLOCK};
+    ck_assert(wal_table_decode(&segment, read));
     ck_assert_mem_eq(read, sums, sizeof sums);
     segment.generation++;
-    ck_assert(!wal_table_decode(golden, &segment, read));
+    ck_assert(!wal_table_decode(&segment, read));
 }
 END_TEST
 

@@ -6,47 +6,7 @@
 #include <string.h>
 
 #include "base/number.h"
-#include "base/swappable.h"
-#include "consensus/wal/recovery.h"
-
-#define READ_TRIES 3u
-/* A direct read pins its buffer, so the system can't write that much of a swapped one out. */
-#define READ_BYTES_MAX ((size_t)2 * 1024 * 1024)
-#define BAD_BLOCKS_MAX 64u
-
-static enum env_status read_block(struct env *env, struct env_file *file, uint64_t offset, uint8_t *block)
-{
-    enum env_status status = ENV_IO;
-
-    for (unsigned i = 0; i < READ_TRIES && status == ENV_IO; i++) {
-        status = env->ops->read_sync(env, file, offset, block, ENV_BLOCK);
-    }
-    return status;
-}
-
-enum env_status wal_file_read(struct env *env, struct env_file *file, uint64_t offset, uint8_t *buf, size_t len)
-{
-    enum env_status status = ENV_OK;
-    size_t bad = 0;
-
-    for (size_t at = 0; at < len && status == ENV_OK; at += READ_BYTES_MAX) {
-        status = env->ops->read_sync(env, file, offset + at, buf + at, min_u64(len - at, READ_BYTES_MAX));
-    }
-    if (status != ENV_IO) {
-        return status;
-    }
-    for (size_t at = 0; at < len; at += ENV_BLOCK) {
-        status = read_block(env, file, offset + at, buf + at);
-        if (status == ENV_OK) {
-            continue;
-        }
-        if (status != ENV_IO || ++bad > BAD_BLOCKS_MAX || 2 * bad * ENV_BLOCK > len) {
-            return status;
-        }
-        memset(buf + at, 0xff, ENV_BLOCK);
-    }
-    return ENV_OK;
-}
+#include "consensus/wal/internal.h"
 
 void wal_file_name(const struct wal_file *file, char name[WAL_FILE_NAME_BYTES])
 {
@@ -118,51 +78,69 @@ enum wal_status wal_files_list(struct env *env, uint32_t salt, struct wal_files 
     return WAL_OK;
 }
 
-enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint64_t from, uint64_t to,
-                              struct wal_image *image)
+static enum wal_status open_up_to(struct env *env, const struct wal_file *file, uint64_t to, struct wal_image *image)
 {
     char name[WAL_FILE_NAME_BYTES];
-    struct env_file *handle;
-    uint64_t size;
 
     wal_file_name(file, name);
-    enum env_status status = env->ops->open(env, name, &handle, &size);
-    if (status != ENV_OK) {
-        return status == ENV_NOT_FOUND ? WAL_CORRUPT : wal_status_of(status);
-    }
-    size = size < to ? size : to;
-    *image =
-        (struct wal_image){.size = size > from ? size - from : 0, .generation = file->generation, .salt = file->salt};
-    const size_t len = wal_round_block(image->size > 0 ? image->size : 1);
-    image->bytes = swappable_aligned_alloc(ENV_BLOCK, len);
-    status = image->bytes == NULL ? ENV_NO_MEMORY : wal_file_read(env, handle, from, image->bytes, len);
-    env->ops->close(env, handle);
-    if (status != ENV_OK) {
-        free(image->bytes);
-        image->bytes = NULL;
-    }
+    *image = (struct wal_image){.env = env, .generation = file->generation, .salt = file->salt};
+    const enum env_status status = env->ops->open(env, name, &image->file, &image->size);
+    image->size = min_u64(image->size, to);
+    return status == ENV_NOT_FOUND ? WAL_CORRUPT : wal_status_of(status);
+}
+
+enum wal_status wal_file_open(struct env *env, const struct wal_file *file, struct wal_image *image)
+{
+    const enum wal_status status = open_up_to(env, file, WAL_SEGMENT_BYTES_MAX, image);
+
+    return status == WAL_OK && !wal_image_init(image) ? wal_file_close(image) : status;
+}
+
+enum wal_status wal_file_close(struct wal_image *image)
+{
+    const enum env_status status = wal_image_finish(image);
+
+    image->env->ops->close(image->env, image->file);
+    wal_image_fini(image);
     return wal_status_of(status);
 }
 
-bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit *hit)
+enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint64_t from, uint64_t to,
+                              struct wal_image *image)
+{
+    enum wal_status status = open_up_to(env, file, to, image);
+
+    if (status == WAL_OK) {
+        status = wal_status_of(wal_image_load(image, from));
+        env->ops->close(env, image->file);
+        image->file = NULL;
+    }
+    return status;
+}
+
+bool wal_image_find(struct wal_image *image, uint64_t from, struct wal_hit *hit)
 {
     for (uint64_t at = from; at + WAL_RECORD_BYTES <= image->size; at += 8) {
-        const uint8_t *bytes = image->bytes + at;
+        const uint8_t *bytes = wal_image_at(image, at, WAL_RECORD_BYTES);
         if (wal_record_maybe(bytes, image->generation, image->salt, false) && wal_record_decode(bytes, &hit->record)) {
             hit->offset = at;
             hit->end = at + wal_record_size(hit->record.len);
-            hit->is_intact = hit->end <= image->size && wal_record_body_ok(&hit->record, bytes + WAL_RECORD_BYTES);
+            hit->is_intact = hit->end <= image->size && wal_image_body_ok(image, at, &hit->record);
             return true;
         }
     }
     return false;
 }
 
-bool wal_image_was_begun(const struct wal_image *image)
+bool wal_image_was_begun(struct wal_image *image)
 {
     struct wal_header header;
     struct wal_hit hit;
 
-    return (wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.generation == image->generation) ||
-           wal_image_find(image, 0, &hit) || wal_image_written_end(image, ENV_BLOCK) > ENV_BLOCK;
+    bool was_begun = (wal_image_header(image, &header) == WAL_HEADER_OK && header.generation == image->generation) ||
+                     wal_image_find(image, 0, &hit);
+    for (uint64_t at = ENV_BLOCK; !was_begun && at < image->size; at += WAL_SECTOR) {
+        was_begun = !wal_image_is_unwritten(image, at);
+    }
+    return was_begun;
 }

@@ -23,22 +23,22 @@ struct walk {
     bool is_done;
 };
 
-static void find_salt(struct walk *w, const struct wal_image *image)
+static void find_salt(struct walk *w, struct wal_image *image)
 {
     struct wal_header header;
 
-    if (wal_header_decode(image->bytes, &header) == WAL_HEADER_OK) {
+    if (wal_image_header(image, &header) == WAL_HEADER_OK) {
         w->salt = header.salt;
         w->has_salt = w->is_done = true;
     }
 }
 
-static void find_mark(struct walk *w, const struct wal_image *image)
+static void find_mark(struct walk *w, struct wal_image *image)
 {
     struct wal_header header;
     struct wal_hit hit;
 
-    if (wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.salt == image->salt) {
+    if (wal_image_header(image, &header) == WAL_HEADER_OK && header.salt == image->salt) {
         w->mark = max_u64(w->mark, max_u64(header.first_seq, 1) - 1);
     }
     for (uint64_t at = 0; wal_image_find(image, at, &hit); at = wal_hit_next(&hit)) {
@@ -46,27 +46,27 @@ static void find_mark(struct walk *w, const struct wal_image *image)
     }
 }
 
-static bool is_torn(const struct walk *w, const struct wal_image *image, uint64_t at)
+static bool is_torn(const struct walk *w, struct wal_image *image, uint64_t at)
 {
     return image->size % ENV_BLOCK == 0 && (!w->config->is_checked || wal_image_is_torn(image, at));
 }
 
 /* Start on a file. If it directly follows the last record's file, check whether the log may have continued in it. */
-static void enter(struct walk *w, const struct wal_image *image)
+static void enter(struct walk *w, struct wal_image *image)
 {
     struct wal_header header;
 
     if (w->generation == 0 || image->generation != w->generation + 1) {
         return;
     }
-    const bool is_spare = wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.salt == image->salt &&
+    const bool is_spare = wal_image_header(image, &header) == WAL_HEADER_OK && header.salt == image->salt &&
                           header.generation < image->generation;
     w->ends_unwritten =
         w->ends_unwritten && (is_spare || is_torn(w, image, 0) ||
                               (image->size % ENV_BLOCK == 0 && image->size > 0 && !wal_image_was_begun(image)));
 }
 
-static void follow(struct walk *w, const struct wal_image *image)
+static void follow(struct walk *w, struct wal_image *image)
 {
     struct wal_hit hit;
 
@@ -99,7 +99,7 @@ static void follow(struct walk *w, const struct wal_image *image)
 }
 
 static enum wal_status each_segment(struct env *env, const struct wal_files *files, struct walk *w,
-                                    void (*visit)(struct walk *w, const struct wal_image *image))
+                                    void (*visit)(struct walk *w, struct wal_image *image))
 {
     w->is_done = false;
     for (size_t i = 0; i < files->n && !w->is_done; i++) {
@@ -108,12 +108,14 @@ static enum wal_status each_segment(struct env *env, const struct wal_files *fil
         if (files->list[i].is_aside) {
             continue;
         }
-        const enum wal_status status = wal_file_load(env, &file, 0, WAL_SEGMENT_BYTES_MAX, &image);
+        enum wal_status status = wal_file_open(env, &file, &image);
+        if (status == WAL_OK) {
+            visit(w, &image);
+            status = wal_file_close(&image);
+        }
         if (status != WAL_OK) {
             return status;
         }
-        visit(w, &image);
-        free(image.bytes);
     }
     return WAL_OK;
 }

@@ -142,7 +142,8 @@ static enum wal_status scan_file(struct wal_salvage *s, size_t file)
 {
     struct wal_image image;
     struct wal_hit hit;
-    enum wal_status status = wal_file_load(s->env, &s->files.list[file], 0, WAL_SEGMENT_BYTES_MAX, &image);
+    const size_t n_before = s->n_extents;
+    enum wal_status status = wal_file_open(s->env, &s->files.list[file], &image);
 
     if (status != WAL_OK) {
         return status == WAL_CORRUPT ? WAL_OK : status; /* the file is gone */
@@ -150,7 +151,11 @@ static enum wal_status scan_file(struct wal_salvage *s, size_t file)
     for (uint64_t at = 0; status == WAL_OK && wal_image_find(&image, at, &hit); at = wal_hit_next(&hit)) {
         status = note(s, file, &hit) ? WAL_OK : WAL_NO_MEMORY;
     }
-    free(image.bytes);
+    const enum wal_status read = wal_file_close(&image);
+    if (read != WAL_OK) {
+        s->n_extents = n_before; /* records only seemed damaged */
+        return read;
+    }
     return status;
 }
 
@@ -210,7 +215,7 @@ void wal_salvage_close(struct wal_salvage *s)
         free(s->files.list);
         free(s->extents);
         free(s->ranges);
-        free(s->read.bytes);
+        wal_image_fini(&s->read);
         free(s->entries);
         free(s);
     }
@@ -232,15 +237,17 @@ static unsigned pick_entries(struct wal_salvage *s, const struct log_range *want
     struct wal_hit hit;
     unsigned n = 0;
 
-    for (uint64_t at = 0; n < entries_max && wanted->first + n <= wanted->last && wal_image_find(&s->read, at, &hit);
+    for (uint64_t at = s->read.window.offset;
+         n < entries_max && wanted->first + n <= wanted->last && wal_image_find(&s->read, at, &hit);
          at = wal_hit_next(&hit)) {
         const struct wal_record *record = &hit.record;
         if (hit.is_intact && is_entry(record) && record->term == wanted->term && record->index == wanted->first + n) {
-            s->entries[n++] = (struct wal_entry){.index = record->index,
-                                                 .term = record->term,
-                                                 .type = (enum wal_entry_type)record->type,
-                                                 .data = s->read.bytes + hit.offset + WAL_RECORD_BYTES,
-                                                 .len = record->len};
+            s->entries[n++] =
+                (struct wal_entry){.index = record->index,
+                                   .term = record->term,
+                                   .type = (enum wal_entry_type)record->type,
+                                   .data = wal_image_at(&s->read, hit.offset + WAL_RECORD_BYTES, record->len),
+                                   .len = record->len};
         }
     }
     return n;
@@ -263,9 +270,8 @@ unsigned wal_salvage_read(struct wal_salvage *s, const struct log_range *wanted,
 {
     const struct extent *extent = find_extent(s, wanted);
 
-    free(s->read.bytes);
+    wal_image_fini(&s->read);
     free(s->entries);
-    s->read.bytes = NULL;
     *entries = s->entries = extent != NULL ? calloc(entries_max, sizeof *s->entries) : NULL;
     if (s->entries == NULL) {
         return 0;
