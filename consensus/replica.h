@@ -114,6 +114,8 @@ struct replica_fsm_snapshots {
     void (*load_abort)(void *load);
 };
 
+#define REPLICA_ENTRY_HEAD_BYTES 1024u
+
 /* The state machine. */
 struct replica_fsm {
     void *ctx;
@@ -147,7 +149,8 @@ struct replica_fsm {
      * called for entries that were recovered at the start or proposed here; until those are applied, no read is
      * answered from this node's memory. Optional. */
     void (*received)(void *ctx, uint64_t index, const void *data, size_t len);
-    /* Returns the cluster time in a command entry, or 0. A new leader continues from the newest time in its log. */
+    /* Returns the cluster time in a command entry, or 0. A new leader continues from the newest time in its log. It
+     * may get only the first REPLICA_ENTRY_HEAD_BYTES of the entry. */
     uint64_t (*entry_time_ms)(void *ctx, const void *data, size_t len);
     /* The snapshot functions. If this is NULL, the state machine has no snapshots, and the log is kept for ever. */
     const struct replica_fsm_snapshots *snapshots;

@@ -119,7 +119,7 @@ static enum replica_status recover_clock(struct replica *r, const char **error)
     if (i >= wal_first(wal) && i > r->snapshots.newest.index) {
         void *data;
         size_t len;
-        const enum wal_status status = wal_read_sync(r->log.wal, i, &data, &len);
+        const enum wal_status status = wal_read_head_sync(r->log.wal, i, REPLICA_ENTRY_HEAD_BYTES, &data, &len);
         if (status != WAL_OK) {
             return cant_read(error, i, status);
         }

@@ -44,6 +44,16 @@ bool wal_image_init(struct wal_image *image)
     return image->status == ENV_OK;
 }
 
+bool wal_image_init_at(struct wal_image *image, uint64_t at)
+{
+    image->read_end = at / ENV_BLOCK * ENV_BLOCK;
+    const size_t cap = min_u64(rest_from(image, image->read_end), WINDOW_BYTES_MAX);
+
+    image->window = (struct wal_window){.bytes = aligned_alloc(ENV_BLOCK, cap), .cap = cap};
+    image->status = image->window.bytes != NULL ? ENV_OK : ENV_NO_MEMORY;
+    return image->status == ENV_OK;
+}
+
 enum env_status wal_image_load(struct wal_image *image, uint64_t from)
 {
     const size_t len = rest_from(image, from);
@@ -156,14 +166,24 @@ enum wal_header_state wal_image_header(struct wal_image *image, struct wal_heade
     return wal_header_decode(wal_image_at(image, 0, WAL_HEADER_BYTES), header);
 }
 
-bool wal_image_body_ok(struct wal_image *image, uint64_t at, const struct wal_record *record)
+/* Copies the part of a chunk of the payload that belongs to `head`. The chunk begins at `offset` in the payload. */
+static void copy_chunk(struct iovec head, uint64_t offset, const uint8_t *chunk, size_t len)
+{
+    if (offset < head.iov_len) {
+        memcpy((uint8_t *)head.iov_base + offset, chunk, min_u64(len, head.iov_len - offset));
+    }
+}
+
+bool wal_image_copy_body(struct wal_image *image, uint64_t at, const struct wal_record *record, struct iovec head)
 {
     const struct wal_window *window = &image->window;
     const uint64_t begin = at + WAL_RECORD_BYTES, end = begin + record->len;
 
     assert(end <= image->size);
     if (wal_window_holds(window, begin, record->len)) {
-        return wal_record_body_ok(record, wal_image_at(image, begin, record->len));
+        const uint8_t *body = wal_image_at(image, begin, record->len);
+        copy_chunk(head, 0, body, record->len);
+        return wal_record_body_ok(record, body);
     }
     XXH3_state_t *hash = XXH3_createState();
     if (hash == NULL) {
@@ -173,7 +193,9 @@ bool wal_image_body_ok(struct wal_image *image, uint64_t at, const struct wal_re
     XXH3_64bits_reset(hash);
     for (at = begin; at < end; at = window->offset + window->len) {
         const uint8_t *chunk = wal_image_at(image, at, 1);
-        XXH3_64bits_update(hash, chunk, min_u64(end, window->offset + window->len) - at);
+        const size_t len = min_u64(end, window->offset + window->len) - at;
+        copy_chunk(head, at - begin, chunk, len);
+        XXH3_64bits_update(hash, chunk, len);
     }
     const bool is_ok = record->body == XXH3_64bits_digest(hash) || PLANT(PLANT_SKIP_CHECKSUM);
     XXH3_freeState(hash);

@@ -7,6 +7,8 @@
 #ifndef LOCKSTEP_CONSENSUS_WAL_IMAGE_H
 #define LOCKSTEP_CONSENSUS_WAL_IMAGE_H
 
+#include <sys/uio.h>
+
 #include "consensus/env.h"
 #include "consensus/wal/format.h"
 
@@ -46,6 +48,9 @@ size_t wal_window_bytes(uint64_t size);
 /* Allocate the windows of an image whose other public fields are set. If memory is exhausted, the image has
  * failed, and this returns false. */
 bool wal_image_init(struct wal_image *image);
+/* Instead of wal_image_init, for an image that is read from `at` on. It has no table, and an unreadable block fails it.
+ */
+bool wal_image_init_at(struct wal_image *image, uint64_t at);
 /* Instead of wal_image_init: read all from `from` on, a multiple of ENV_BLOCK, into a window that never moves. */
 enum env_status wal_image_load(struct wal_image *image, uint64_t from);
 /* Read the rest of the file, and return the first error. */
@@ -75,7 +80,13 @@ static inline const uint8_t *wal_image_at(struct wal_image *image, uint64_t at, 
 /* Returns the sector of the table that begins at `at`, valid until the next call. Does not move `window`. */
 const uint8_t *wal_image_table_at(struct wal_image *image, uint64_t at);
 enum wal_header_state wal_image_header(struct wal_image *image, struct wal_header *header);
-/* True if the payload of the record at `at` is intact. The record must end within the file. */
-bool wal_image_body_ok(struct wal_image *image, uint64_t at, const struct wal_record *record);
+/* True if the payload of the record at `at` is intact. The record must end within the file. `head` gets as much of the
+ * payload as it can hold. */
+bool wal_image_copy_body(struct wal_image *image, uint64_t at, const struct wal_record *record, struct iovec head);
+
+static inline bool wal_image_body_ok(struct wal_image *image, uint64_t at, const struct wal_record *record)
+{
+    return wal_image_copy_body(image, at, record, (struct iovec){0});
+}
 
 #endif

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/number.h"
 #include "base/swappable.h"
+#include "consensus/wal/image.h"
 #include "consensus/wal/internal.h"
 
 /* There may be replaced records in between, so this many bytes more than the data are read. */
@@ -57,12 +59,12 @@ static void op_unlink(struct wal_read_op *op)
     assert(false);
 }
 
-static bool record_matches(const struct wal *wal, const struct wal_location *place, uint64_t index, const uint8_t *at,
+static bool header_matches(const struct wal *wal, const struct wal_location *place, uint64_t index, const uint8_t *at,
                            struct wal_record *record)
 {
     return wal_record_decode(at, record) && record->salt == wal->salt && record->generation == place->generation &&
            record->index == index && record->term == place->term && record->len == place->len &&
-           record->type == place->type && wal_record_body_ok(record, at + WAL_RECORD_BYTES);
+           record->type == place->type;
 }
 
 /* Verify what was read; `*n` is how many leading entries are good and not replaced. */
@@ -74,7 +76,8 @@ static enum wal_status verify(struct wal_read_op *op, unsigned *n)
         const struct wal_location *place = &op->places[i];
         const uint8_t *at = op->buf + op->skip + (place->offset - op->places[0].offset);
         struct wal_record record;
-        if (!record_matches(wal, place, op->first + i, at, &record)) {
+        if (!header_matches(wal, place, op->first + i, at, &record) ||
+            !wal_record_body_ok(&record, at + WAL_RECORD_BYTES)) {
             return i == 0 ? WAL_CORRUPT : WAL_OK; /* the next read begins with this one */
         }
         op->entries[i] = (struct wal_entry){
@@ -344,7 +347,7 @@ bool wal_reads_use(const struct wal *wal, uint32_t generation)
     return false;
 }
 
-enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
+enum wal_status wal_read_head_sync(struct wal *wal, uint64_t index, size_t bytes_max, void **data, size_t *len)
 {
     struct wal_location place;
     assert(index >= wal->index.first);
@@ -362,31 +365,27 @@ enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size
         }
         wal_segment_opened(wal, segment, file);
     }
-    uint64_t from = place.offset / ENV_BLOCK * ENV_BLOCK;
-    uint64_t to = (place.offset + wal_record_size(place.len) + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
-    uint8_t *buf = swappable_aligned_alloc(ENV_BLOCK, (size_t)(to - from));
-    void *copy = swappable_malloc(place.len > 0 ? place.len : 1);
-    enum wal_status result = WAL_NO_MEMORY;
-    if (buf == NULL || copy == NULL) {
-        goto err;
-    }
-    result = wal_status_of(wal->env->ops->read_sync(wal->env, file, from, buf, (size_t)(to - from)));
-    if (result != WAL_OK) {
-        goto err;
-    }
-    const uint8_t *at = buf + (place.offset - from);
+    const size_t n = min_u64(place.len, bytes_max);
+    struct wal_image image = {.env = wal->env, .file = file, .size = place.offset + wal_record_size(place.len)};
+    void *copy = swappable_malloc(n > 0 ? n : 1);
     struct wal_record record;
-    if (!record_matches(wal, &place, index, at, &record)) {
-        result = WAL_CORRUPT;
-        goto err;
+    const bool is_good =
+        copy != NULL && wal_image_init_at(&image, place.offset) &&
+        header_matches(wal, &place, index, wal_image_at(&image, place.offset, WAL_RECORD_BYTES), &record) &&
+        wal_image_copy_body(&image, place.offset, &record, (struct iovec){copy, n});
+    const enum wal_status status = copy != NULL ? wal_status_of(wal_image_finish(&image)) : WAL_NO_MEMORY;
+
+    wal_image_fini(&image);
+    if (status != WAL_OK || !is_good) {
+        free(copy);
+        return status != WAL_OK ? status : WAL_CORRUPT;
     }
-    memcpy(copy, at + WAL_RECORD_BYTES, place.len);
-    free(buf);
     *data = copy;
-    *len = place.len;
+    *len = n;
     return WAL_OK;
-err:
-    free(buf);
-    free(copy);
-    return result;
+}
+
+enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
+{
+    return wal_read_head_sync(wal, index, SIZE_MAX, data, len);
 }

@@ -161,6 +161,9 @@ void wal_read_fini(struct wal *wal, struct wal_read *read);
 /* Read one entry, synchronously, for the start. Gives malloc'd *data. */
 enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
     __attribute__((warn_unused_result));
+/* Like wal_read_sync, but gives at most the first `bytes_max` bytes. The rest is checked, and takes no memory. */
+enum wal_status wal_read_head_sync(struct wal *wal, uint64_t index, size_t bytes_max, void **data, size_t *len)
+    __attribute__((warn_unused_result));
 
 /* Whole blocks of a segment. All zero means the position before the first blocks. */
 struct wal_span {

@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from cgroups import memory_cgroups, resize
+from cgroups import cgroup_of, memory_cgroups, resize
 from cluster import Cluster, Node, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_backup import addr, run
@@ -160,6 +160,23 @@ def a_voter_that_is_too_small_for_its_log_stays_up_until_keys_are_deleted() -> N
         wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end",
                  check=small.check_alive)
         expect_same_content(leader.cluster)
+
+
+@test
+def a_small_voter_that_cannot_swap_reads_no_large_entry_beside_its_data() -> None:
+    with voter_to_be_lowered() as (leader, small):
+        for key in range(160):
+            leader.call("SETRANGE", key, 500000, "x")
+        leader.cluster.wait_converged()
+        small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        leader.call("SET", "large", LARGEST)
+        leader.cluster.wait_converged()
+        limited(leader.cluster, f'ulimit -f 200000; echo $$ >"{cgroup_of(small.id, "first")}/cgroup.procs"; exec')
+        restart_smaller([small])
+        wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
+        leader.call("DEL", "large", *range(100))
+        expect_same_content(leader.cluster)
+        wait_log(small, "can't swap large entries")
 
 
 def expect_refusals_until_memory_returns(n_voters: int) -> None:
