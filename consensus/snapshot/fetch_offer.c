@@ -51,18 +51,22 @@ static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint6
     return false;
 }
 
-/* Begin to fetch the offered snapshot, or refuse it if it does not fit on the disk. */
+/* Begin to fetch the offered snapshot, or refuse it if it does not fit on the disk or in memory. */
 static void take_offer(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                        const struct snapshot_meta *meta, uint64_t stopped)
 {
     const bool fits = has_space(r, meta, offer->file_bytes, stopped);
 
     snapshot_dir_keep_part(r->snapshots.dir, meta->index, meta->term);
-    if (fits && replica_install_make_room(r)) {
+    enum install_room room = snapshot_dir_is_removing(r->snapshots.dir) ? INSTALL_MAKES_ROOM : INSTALL_LACKS_ROOM;
+    if (fits) {
+        room = replica_install_make_room(r, meta->index, offer->file_bytes);
+    }
+    if (room == INSTALL_HAS_ROOM) {
         fetch_begin(r, peer, offer, meta);
-    } else if (!fits && !snapshot_dir_is_removing(r->snapshots.dir)) {
+    } else if (room == INSTALL_LACKS_ROOM) {
         fetch_answer(r, peer->id, meta->file_id, MESSAGE_REFUSED_NO_SPACE, 0);
-    } /* else memory or a file is being freed, so the leader's next offer may fit */
+    } /* else the leader's next offer may fit */
 }
 
 static bool is_silent(struct replica *r)

@@ -22,6 +22,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
@@ -147,21 +148,27 @@ static void drop_dataset(struct replica *r)
                   (unsigned long long)r->install.index);
 }
 
-bool replica_install_make_room(struct replica *r)
+enum install_room replica_install_make_room(struct replica *r, uint64_t index, uint64_t file_bytes)
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
+    const uint64_t bytes = min_u64(file_bytes, SNAPSHOT_RECEIVER_BYTES);
 
-    if (replica_may_buffer(r, SNAPSHOT_RECEIVER_BYTES)) {
-        return true;
+    if (replica_may_buffer(r, bytes)) {
+        return INSTALL_HAS_ROOM;
     }
-    void *empty = r->install.dropped || is_in_use(r) ? NULL : fsm->load_begin(fsm->ctx, 0);
+    /* Other groups may be what fills the memory. */
+    if (r->install.dropped || fsm->dataset_bytes == NULL || fsm->dataset_bytes(fsm->ctx) < bytes) {
+        r->install.unfit_index = index;
+        return INSTALL_LACKS_ROOM;
+    }
+    void *empty = is_in_use(r) ? NULL : fsm->load_begin(fsm->ctx, 0);
     if (empty != NULL) {
         let_dataset_go(r);
         fsm->load_displace(empty);
         fsm->load_abort(empty);
         replica_print(r, 1, "this node has dropped its data, to have memory for a snapshot: reads go to the leader");
     }
-    return false;
+    return INSTALL_MAKES_ROOM;
 }
 
 void replica_install_advance(struct replica *r)

@@ -13,13 +13,15 @@ struct replica_install {
     struct replica_load *load;
     bool ready; /* the snapshot is loaded, and waits for a leader */
     struct replica_load_result result;
-    uint64_t unfit_index; /* the last snapshot that was loaded, if it did not fit into memory, or else 0 */
+    uint64_t unfit_index; /* the last snapshot that was tried, if it did not fit into memory, or else 0 */
     uint64_t installs;    /* number of snapshots installed since the start */
     uint64_t last_us;     /* how long the last switch took */
 };
 
-/* True if there is memory to fetch a snapshot. Otherwise it drops the dataset, so that a later call may succeed. */
-bool replica_install_make_room(struct replica *r);
+/* Checks that there is memory to fetch a snapshot. If there is none, it drops the dataset, unless that would not help.
+ */
+enum install_room { INSTALL_HAS_ROOM, INSTALL_MAKES_ROOM, INSTALL_LACKS_ROOM };
+enum install_room replica_install_make_room(struct replica *r, uint64_t index, uint64_t file_bytes);
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_advance(struct replica *r);

@@ -128,7 +128,7 @@ static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
     struct node_memory *m = ctx;
     const uint64_t bytes = data != NULL ? store_join_bytes(data, len) : 0;
 
-    if (!outgrown_can_apply(m, max_u64(len, bytes))) {
+    if (!outgrown_can_apply(m, max_u64(len, bytes), data != NULL)) {
         return false;
     }
     return leads || bytes < SWAPPABLE_BYTES_MIN ||

@@ -140,15 +140,23 @@ static void read_sizes(const char *path, const char *const names[2], uint64_t by
     (void)fclose(file);
 }
 
-uint64_t machine_memory_untouched(const struct memory_budget *budget)
+/* Gets what counts against the resource limit, and the resident memory. statm would count the stacks of coroutines as
+ * data, which ulimit -d does not. */
+static void read_mapped(const struct memory_budget *budget, uint64_t bytes[2])
 {
-    /* statm would count the stacks of coroutines as data, which ulimit -d does not. */
     const char *const names[] = {budget->rlimit_is_data ? "VmData:" : "VmSize:", "RssAnon:"};
-    uint64_t bytes[2] = {0};
 
+    bytes[0] = bytes[1] = 0;
     if (budget->counts_mappings) {
         read_sizes("/proc/self/status", names, bytes);
     }
+}
+
+uint64_t machine_memory_untouched(const struct memory_budget *budget)
+{
+    uint64_t bytes[2];
+
+    read_mapped(budget, bytes);
     return saturating_sub(bytes[0], bytes[1] + budget->rlimit_used);
 }
 
@@ -159,7 +167,9 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     char path[CGROUP_PATH_BYTES];
 
     if (budget->counts_mappings) {
-        return saturating_sub(budget->bytes, used_bytes);
+        uint64_t mapped[2];
+        read_mapped(budget, mapped);
+        return saturating_sub(budget->bytes + budget->rlimit_used, mapped[0]);
     }
     (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
     read_sizes(path, names, system);

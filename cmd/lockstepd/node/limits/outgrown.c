@@ -11,9 +11,9 @@
 #define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
 /* A learner stops earlier, since its data may grow as fast as a larger leader takes writes. */
 #define LEARNER_MARGIN_BYTES ((uint64_t)20 * 1024 * 1024)
-/* The data may grow by so much between two measurements, and an entry of up to the second size needs none. */
+/* The data may grow by so much between two measurements, and reading an entry of the second size needs none. */
 #define UNMEASURED_BYTES ((uint64_t)256 * 1024)
-#define UNMEASURED_ENTRY_BYTES (LAST_MARGIN_BYTES / 2)
+#define UNMEASURED_READ_BYTES (LAST_MARGIN_BYTES / 2)
 
 /* True if the limit of the data takes no account of this node's memory, and no option overrules that memory. */
 static bool is_bound_learner(const struct node_memory *m)
@@ -69,14 +69,14 @@ static void note(struct node_memory *m, bool is_outgrown)
 /* A node that is short of memory goes on while its data does not grow, since the entries may be deletions. If
  * `maxmemory` overrules the memory, no node may be able to apply a large entry. They try, since only an entry that has
  * ended them can be dropped. */
-bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes)
+bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes, bool is_in_memory)
 {
     struct outgrown *o = &m->buffers.outgrown;
     const uint64_t bytes = data_bytes(m);
 
     entry_bytes = m->account.fatal_bytes != 0 ? entry_bytes : 0;
     if (bytes <= voter_bytes(m) ||
-        (bytes <= o->fitting_bytes + UNMEASURED_BYTES && entry_bytes <= UNMEASURED_ENTRY_BYTES)) {
+        (bytes <= o->fitting_bytes + UNMEASURED_BYTES && (is_in_memory || entry_bytes <= UNMEASURED_READ_BYTES))) {
         return true;
     }
     if ((is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) ||
@@ -96,8 +96,8 @@ bool outgrown_can_buffer(void *ctx, uint64_t bytes)
 }
 
 /* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. Otherwise any data
- * that fits is loaded, and under a ulimit a failed allocation tells. At a start, the node does not know yet whether it
- * votes. */
+ * that leaves the margin for applying is loaded. At a start, the node does not know yet whether it votes, and under a
+ * ulimit it goes on until an allocation fails. */
 bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
@@ -106,7 +106,7 @@ bool outgrown_can_load(void *ctx, bool is_start)
     if (!is_start && is_bound_learner(m) && !account_reserve_below(&m->account, 0, most)) {
         return false;
     }
-    return m->budget.counts_mappings || !is_killed_within(m, LAST_MARGIN_BYTES);
+    return (is_start && m->budget.counts_mappings) || !is_killed_within(m, LAST_MARGIN_BYTES);
 }
 
 void outgrown_tick(struct node_memory *m)

@@ -18,7 +18,7 @@ struct outgrown {
 };
 
 /* False if the data has outgrown this node, and leaves no memory for an entry of this size. */
-bool outgrown_can_apply(struct node_memory *memory, uint64_t entry_bytes);
+bool outgrown_can_apply(struct node_memory *memory, uint64_t entry_bytes, bool is_in_memory);
 /* These two implement the members of replica_windows. */
 bool outgrown_can_buffer(void *memory, uint64_t bytes);
 bool outgrown_can_load(void *memory, bool is_start);
