@@ -97,6 +97,8 @@ struct replica_fsm_snapshots {
      * Until some load is installed, the replica asks for nothing but `time_ms`, which stays. Costs microseconds. Loop
      * thread only. */
     void (*load_displace)(void *load);
+    /* Like load_displace, but gives the memory to the system, and needs none. Optional; it requires `dataset_bytes`. */
+    void (*drop)(void *ctx);
     /* The next three functions touch nothing but the load. Any thread may call them, one at a time. */
     /* Load the next bytes of the stream, in chunks of any size. The first call may take a while: 10 ns for each key.
      * Returns false on an error, which load_error describes. */

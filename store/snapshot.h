@@ -100,7 +100,8 @@ void store_loader_free(struct store_loader *loader);
 /* Frees memory for a load: `store` loses all keys, and `loading`, which nothing was fed to yet, gets their memory. The
  * loader reuses that, or gives it back to the system, faster than it takes new memory. Revision, time, settings,
  * prefixes and scripts stay, and observers are not notified. Until store_replace, nothing may be applied to `store`,
- * and its digest means nothing. No snapshot may be running. It costs microseconds. */
+ * and its digest means nothing. No snapshot may be running. It costs microseconds. If `loading` is NULL, the system
+ * gets the memory at once, which takes longer. */
 void store_displace(struct store *store, struct store *loading);
 /* Installs a snapshot: replaces the dataset, revision and time of `store` by those of `loaded`, which it takes. Both
  * must have the same hash seed. It costs microseconds. The old memory goes back to the system as after FLUSHALL, and a

@@ -131,7 +131,7 @@ static bool is_in_use(const struct replica *r)
     return r->apply.busy || (fsm->is_read != NULL && fsm->is_read(fsm->ctx)) || replica_apply_is_paused(r);
 }
 
-/* Call it right before load_displace. */
+/* Call it right before the state machine drops its dataset. */
 static void let_dataset_go(struct replica *r)
 {
     replica_take_abandon(r);
@@ -157,15 +157,13 @@ enum install_room replica_install_make_room(struct replica *r, uint64_t index, u
         return INSTALL_HAS_ROOM;
     }
     /* Other groups may be what fills the memory. */
-    if (r->install.dropped || fsm->dataset_bytes == NULL || fsm->dataset_bytes(fsm->ctx) < bytes) {
+    if (r->install.dropped || fsm->drop == NULL || fsm->dataset_bytes(fsm->ctx) < bytes) {
         r->install.unfit_index = index;
         return INSTALL_LACKS_ROOM;
     }
-    void *empty = is_in_use(r) ? NULL : fsm->load_begin(fsm->ctx, 0);
-    if (empty != NULL) {
+    if (!is_in_use(r)) {
         let_dataset_go(r);
-        fsm->load_displace(empty);
-        fsm->load_abort(empty);
+        fsm->drop(fsm->ctx);
         replica_print(r, 1, "this node has dropped its data, to have memory for a snapshot: reads go to the leader");
     }
     return INSTALL_MAKES_ROOM;

@@ -72,7 +72,11 @@ void keyspace_drop(struct store *store, struct memory *heir)
     const uint64_t seed = store->table.seed;
     assert(store->local.cut == NULL);
     discard_dataset(store);
-    memory_absorb(heir, store->memory);
+    if (heir != NULL) {
+        memory_absorb(heir, store->memory);
+    } else {
+        memory_free(store->memory);
+    }
     store->memory = store->nodes.memory = memory_new();
     databases_init(store, seed);
 }

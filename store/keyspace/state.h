@@ -197,7 +197,7 @@ void keyspace_init(struct store *store, const struct store_config *config);
 void keyspace_fini(struct store *store);
 /* Take the dataset of `loaded`, which is left empty; revision, time and sums are left to the caller. */
 void keyspace_replace(struct store *store, struct store *loaded);
-/* Drop all keys without a mutation. `heir` gets their memory, and all that waits to be given back. */
+/* Drop all keys without a mutation. `heir`, or else the system, gets their memory and all that waits to be freed. */
 void keyspace_drop(struct store *store, struct memory *heir);
 /* Does a bounded amount of defragmentation; call it between commands. Invalidates pointers to keys. */
 void keyspace_tidy(struct store *store);

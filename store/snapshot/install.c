@@ -13,7 +13,7 @@
 void store_displace(struct store *store, struct store *loading)
 {
     assert(!store->running.applying);
-    keyspace_drop(store, loading->memory);
+    keyspace_drop(store, loading != NULL ? loading->memory : NULL);
     merge_replace(store, NULL);
 }
 

@@ -126,8 +126,9 @@ def write_large_keys(leader: Node) -> None:
 def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
     with voter_to_be_lowered() as (leader, small):
         write_large_keys(leader)
-        resize(small.id, account(small, "used") // MIB + 6)
+        resize(small.id, account(small, "used") // MIB + 8)
         wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
+        expect_equal(leader.call("DEL", LARGEST[:2 * MIB + 1]), 0, "the reply to a large request that adds nothing")
         for key in range(100):
             leader.call("DEL", key)
         wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
@@ -145,10 +146,11 @@ def restart_smaller(nodes: list[Node]) -> None:
         node.wait_up()
 
 
-@test
-def a_voter_that_is_too_small_for_its_log_stays_up_until_keys_are_deleted() -> None:
+def expect_to_stay_up_until_keys_are_deleted(ulimit: str | None) -> None:
     with voter_to_be_lowered() as (leader, small):
         write_large_keys(leader)
+        if ulimit is not None:
+            limited(leader.cluster, f"ulimit {ulimit}; exec")
         for _ in range(2):
             restart_smaller([small])
             wait_for(lambda: "can't be loaded" in small.log_text(), what="the snapshot to be given up",
@@ -160,6 +162,16 @@ def a_voter_that_is_too_small_for_its_log_stays_up_until_keys_are_deleted() -> N
         wait_for(lambda: "node-memory" not in warnings(leader), timeout=TIMEOUT_S, what="the warning to end",
                  check=small.check_alive)
         expect_same_content(leader.cluster)
+
+
+@test
+def a_voter_that_is_too_small_for_its_log_stays_up_until_keys_are_deleted() -> None:
+    expect_to_stay_up_until_keys_are_deleted(None)
+
+
+@test
+def a_voter_whose_ulimit_is_too_low_for_its_log_stays_up_until_keys_are_deleted() -> None:
+    expect_to_stay_up_until_keys_are_deleted(f"-d {128 * 1024}")
 
 
 @test

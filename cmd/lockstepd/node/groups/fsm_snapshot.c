@@ -168,6 +168,11 @@ static void load_displace(void *handle)
     store_displace(load->fsm->store, load->store);
 }
 
+static void drop(void *ctx)
+{
+    store_displace(((const struct fsm_snapshot *)ctx)->store, NULL);
+}
+
 static bool load_feed(void *handle, const void *data, size_t len)
 {
     const struct fsm_load *load = handle;
@@ -251,6 +256,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .replay_bytes = replay_bytes,
                                           .load_begin = load_begin,
                                           .load_displace = load_displace,
+                                          .drop = drop,
                                           .load_feed = load_feed,
                                           .load_finish = load_finish,
                                           .load_keys = load_keys,

@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "consensus/entries/declined.h"
+#include "consensus/snapshot/file/snapshot.h"
 
 /* With less than this left, a node warns. With less than the second, it lets its data grow no further. */
 #define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
@@ -92,6 +93,7 @@ bool outgrown_can_buffer(void *ctx, uint64_t bytes)
 {
     struct node_memory *m = ctx;
 
+    bytes = m->budget.counts_mappings ? SNAPSHOT_RECEIVER_BYTES : bytes; /* buffers count even if they stay empty */
     return data_bytes(m) <= voter_bytes(m) || !is_killed_within(m, LAST_MARGIN_BYTES + bytes);
 }
 
