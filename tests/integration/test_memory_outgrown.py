@@ -128,7 +128,7 @@ def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
         write_large_keys(leader)
         resize(small.id, account(small, "used") // MIB + 8)
         wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
-        expect_equal(leader.call("DEL", LARGEST[:2 * MIB + 1]), 0, "the reply to a large request that adds nothing")
+        expect_equal(leader.call("DEL", LARGEST[:5 * MIB]), 0, "the reply to a large request that adds nothing")
         for key in range(100):
             leader.call("DEL", key)
         wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
@@ -183,7 +183,7 @@ def a_small_voter_that_cannot_swap_reads_no_large_entry_beside_its_data() -> Non
         small.call("LOCKSTEP", "SNAPSHOT", "TAKE")
         leader.call("SET", "large", LARGEST)
         leader.cluster.wait_converged()
-        limited(leader.cluster, f'ulimit -f 200000; echo $$ >"{cgroup_of(small.id, "first")}/cgroup.procs"; exec')
+        limited(leader.cluster, f'ulimit -v {192 * 1024}; echo $$ >"{cgroup_of(small.id, "first")}/cgroup.procs"; exec')
         restart_smaller([small])
         wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
         leader.call("DEL", "large", *range(100))
