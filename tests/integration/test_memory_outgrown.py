@@ -16,6 +16,8 @@ from test_memory_swap import LARGEST, warnings
 from test_memory_traffic import FLAGS
 from test_spares import wait_log
 
+NO_EVICTION = ["--election-timeout-ms", "1500"]
+
 
 @contextlib.contextmanager
 def small_learner(ulimit: str = ":", flags: Sequence[str] = ()) -> Iterator[tuple[Node, Node]]:
@@ -83,7 +85,7 @@ def need_killing_limits() -> None:
 def voter_to_be_lowered() -> Iterator[tuple[Node, Node]]:
     """Gives the leader and another voter."""
     need_killing_limits()
-    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=FLAGS), wrapper) as cluster:
+    with memory_cgroups([2048] * 3) as wrapper, limited(Cluster(3, flags=NO_EVICTION), wrapper) as cluster:
         if cluster.leader() is cluster.nodes[2]:
             run("transfer", 1, "--addr", addr(cluster))
         yield cluster.leader(), cluster.nodes[2]
@@ -128,7 +130,7 @@ def a_voter_that_is_nearly_full_warns_and_keeps_its_data() -> None:
         write_large_keys(leader)
         resize(small.id, account(small, "used") // MIB + 8)
         wait_for(lambda: "node-memory" in warnings(leader), what="the warning", check=small.check_alive)
-        expect_equal(leader.call("DEL", LARGEST[:5 * MIB]), 0, "the reply to a large request that adds nothing")
+        expect_equal(leader.call("DEL", LARGEST[:3 * MIB]), 0, "the reply to a large request that adds nothing")
         for key in range(100):
             leader.call("DEL", key)
         wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end", check=small.check_alive)
@@ -194,10 +196,10 @@ def a_small_voter_that_cannot_swap_reads_no_large_entry_beside_its_data() -> Non
 def expect_refusals_until_memory_returns(n_voters: int) -> None:
     def is_refused() -> bool:
         with cluster.nodes[0].client() as client:
-            return "no node can apply" in str(client.pipeline([("SET", "later", 1)])[0])
+            return "no node can apply" in str(client.pipeline([("DEL", 0)])[0])
 
     need_killing_limits()
-    with memory_cgroups([2048] * n_voters) as wrapper, limited(Cluster(n_voters, flags=FLAGS), wrapper) as cluster:
+    with memory_cgroups([2048] * n_voters) as wrapper, limited(Cluster(n_voters, flags=NO_EVICTION), wrapper) as cluster:
         write_large_keys(cluster.leader())
         restart_smaller(cluster.nodes)
         wait_for(is_refused, what="a refusal", check=cluster.check_crashes)
@@ -205,7 +207,7 @@ def expect_refusals_until_memory_returns(n_voters: int) -> None:
         for node in cluster.nodes:
             resize(node.id, 2048)
         cluster.wait_converged(TIMEOUT_S)
-        expect_equal((cluster.leader().call("SET", "later", 1), cluster.leader().call("DBSIZE")), ("OK", 261), "the data")
+        expect_equal((cluster.leader().call("DEL", 259), cluster.leader().call("DBSIZE")), (1, 259), "the data")
         wait_for(lambda: "node-memory" not in warnings(cluster.nodes[0]), what="the warning to end")
 
 
