@@ -10,6 +10,8 @@
 /* With less than this left, a node warns. With less than the second, it lets its data grow no further. */
 #define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
 #define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
+/* A fetched snapshot must leave room for the log's tail, and for deletions, which take memory before they free any. */
+#define INSTALL_MARGIN_BYTES ((uint64_t)10 * 1024 * 1024)
 /* A learner stops earlier, since its data may grow as fast as a larger leader takes writes. */
 #define LEARNER_MARGIN_BYTES ((uint64_t)20 * 1024 * 1024)
 /* The data may grow by so much between two measurements, and reading an entry of the second size needs none. */
@@ -97,18 +99,19 @@ bool outgrown_can_buffer(void *ctx, uint64_t bytes)
     return data_bytes(m) <= voter_bytes(m) || !is_killed_within(m, LAST_MARGIN_BYTES + bytes);
 }
 
-/* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. Otherwise any data
- * that leaves the margin for applying is loaded. At a start, the node does not know yet whether it votes, and under a
- * ulimit it goes on until an allocation fails. */
+/* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. At a start, the
+ * node does not know yet whether it votes, and has no other data to go on with. Under a ulimit it then loads until an
+ * allocation fails. */
 bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
     const uint64_t most = max_u64(ceiling(m) + LAST_MARGIN_BYTES, voter_bytes(m) + LEARNER_MARGIN_BYTES);
 
-    if (!is_start && is_bound_learner(m) && !account_reserve_below(&m->account, 0, most)) {
-        return false;
+    if (is_start) {
+        return m->budget.counts_mappings || !is_killed_within(m, LAST_MARGIN_BYTES);
     }
-    return (is_start && m->budget.counts_mappings) || !is_killed_within(m, LAST_MARGIN_BYTES);
+    return (!is_bound_learner(m) || account_reserve_below(&m->account, 0, most)) &&
+           !is_killed_within(m, m->budget.counts_mappings ? LAST_MARGIN_BYTES : INSTALL_MARGIN_BYTES);
 }
 
 void outgrown_tick(struct node_memory *m)
