@@ -250,12 +250,17 @@ static void declined_election(struct sim_cluster *cluster)
 /* Restarts all nodes. Those from `first` on have too little memory for their logs, and each stops at another entry. */
 static void shrink(struct sim_cluster *cluster, unsigned first)
 {
+    static const char zeros[DECLINED_BYTES]; /* the datasets become larger than a snapshot, so dropping one helps */
+
+    step_set(cluster, "first", zeros, sizeof zeros);
+    step_set(cluster, "second", zeros, sizeof zeros);
+    const uint64_t least = next_index(cluster);
     sim_cluster_run(cluster, SECOND);
-    const uint64_t last = step_info(cluster, step_leader(cluster)).applied;
+    const uint64_t range = (next_index(cluster) - least) / 2 + 1;
 
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         struct sim_node *node = &cluster->nodes[i];
-        node->full_at_index = i >= first ? 1 + sim_random_below(&node->random, last / 2) : 0;
+        node->full_at_index = i >= first ? least + sim_random_below(&node->random, range) : 0;
         restart(node);
     }
 }
