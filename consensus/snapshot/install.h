@@ -18,8 +18,7 @@ struct replica_install {
     uint64_t last_us;     /* how long the last switch took */
 };
 
-/* Checks that there is memory to fetch a snapshot. If there is none, it drops the dataset, unless that would not help.
- */
+/* Checks that there is memory to fetch a snapshot. If there is none, it drops the dataset if that may help. */
 enum install_room { INSTALL_HAS_ROOM, INSTALL_MAKES_ROOM, INSTALL_LACKS_ROOM };
 enum install_room replica_install_make_room(struct replica *r, uint64_t index, uint64_t file_bytes);
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */

@@ -106,12 +106,14 @@ bool outgrown_can_load(void *ctx, bool is_start)
 {
     struct node_memory *m = ctx;
     const uint64_t most = max_u64(ceiling(m) + LAST_MARGIN_BYTES, voter_bytes(m) + LEARNER_MARGIN_BYTES);
+    /* Clients may leave only an eighth of a small node, which must not keep it from installing. */
+    const uint64_t margin = m->budget.counts_mappings ? 0 : min_u64(INSTALL_MARGIN_BYTES, m->budget.bytes / 10);
 
     if (is_start) {
         return m->budget.counts_mappings || !is_killed_within(m, LAST_MARGIN_BYTES);
     }
     return (!is_bound_learner(m) || account_reserve_below(&m->account, 0, most)) &&
-           !is_killed_within(m, m->budget.counts_mappings ? LAST_MARGIN_BYTES : INSTALL_MARGIN_BYTES);
+           !is_killed_within(m, max_u64(margin, LAST_MARGIN_BYTES));
 }
 
 void outgrown_tick(struct node_memory *m)
