@@ -365,6 +365,8 @@ bool replica_reads_refused(struct replica *replica);
 /* True if this node has dropped its dataset to free memory for a snapshot from another node, and has not installed one
  * yet. It logs entries and votes, but applies nothing. */
 bool replica_lacks_dataset(const struct replica *replica);
+/* Returns the index of a committed entry for which this node has no memory (entries/declined.h), or 0. */
+uint64_t replica_declined_index(const struct replica *r);
 bool replica_is_quarantined(const struct replica *replica);
 /* Turn leases, and the reads of followers from memory, on or off: replica_config.leases_off and grants_off. */
 void replica_leases_configure(struct replica *replica, bool leases, bool grants);

@@ -19,8 +19,6 @@ struct replica_declined {
 /* Call for a frame of `len` bytes from `peer` that did not fit into memory, and begins with `head`. Returns true if it
  * has entries, which then count as declined. */
 bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, size_t len);
-/* Returns the index of a committed entry that is declined, or 0. */
-uint64_t replica_declined_index(const struct replica *r);
 
 /* Inside consensus/: */
 /* Returns this replica's part of replica_windows_due_bytes. */

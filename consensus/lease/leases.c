@@ -152,7 +152,7 @@ void replica_leases_receive_append(struct replica *r, const struct message_appen
     if (drift_is_seen(&r->leases.leader_drift)) {
         grant_drop(&r->leases.grant);
     } else if (append->grant_us != 0 && !replica_is_removed(r) && !replica_reads_refused(r) &&
-               !replica_is_repairing(r) && !replica_is_stalled(r)) {
+               !replica_is_repairing(r) && replica_halted_index(r) == 0) {
         grant_take(&r->leases.grant, r->core.term, append->instant, append->grant_us, append->needs);
     }
     replica_freshness_receive(r, append->instant, append->exposed);

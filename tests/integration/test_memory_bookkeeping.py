@@ -65,6 +65,19 @@ def the_input_of_blocked_clients_that_have_gone_makes_room_for_a_larger_write() 
 
 
 @test
+def a_subscriber_that_does_not_read_displaces_no_blocked_clients() -> None:
+    with many_files(), full_nodes([256]) as (node,), node.client(TIMEOUT_S) as deaf, contextlib.ExitStack() as stack:
+        for _ in range(600):
+            worker = stack.enter_context(socket.create_connection((HOST, node.port), TIMEOUT_S))
+            worker.sendall(Client.encode("BLPOP", "queue", 0) + Client.encode("SET", "key", b"v" * 40000))
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "600", what="the workers to block")
+        deaf.call("SUBSCRIBE", "news")
+        while node.info("stats")["evicted_clients"] == "0":
+            node.call("PUBLISH", "news", b"v" * 10000)
+        expect_equal(node.info("clients")["blocked_clients"], "600", "the workers that are left")
+
+
+@test
 def one_read_of_very_many_tracked_keys_leaves_a_node_alive() -> None:
     with full_nodes([128]) as (node,):
         flood(node, 1, Client.encode("HELLO", 3) + Client.encode("CLIENT", "TRACKING", "ON")

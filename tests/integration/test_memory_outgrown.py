@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from cgroups import cgroup_of, memory_cgroups, resize
-from cluster import Cluster, Node, wait_for
+from cluster import Cluster, Node, RespError, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_backup import addr, run
 from test_memory import MIB
@@ -203,6 +203,9 @@ def expect_refusals_until_memory_returns(n_voters: int) -> None:
         write_large_keys(cluster.leader())
         restart_smaller(cluster.nodes)
         wait_for(is_refused, what="a refusal", check=cluster.check_crashes)
+        with cluster.nodes[0].client() as client:  # with tiering, a local read would take memory
+            replies = client.pipeline([("READMODE", "stale"), ("STRLEN", 0)])
+            expect(isinstance(replies[1], RespError), "a stale read was answered: %r", replies)
         wait_for(lambda: {"node-memory", "stalled"} <= warnings(cluster.leader()).keys(), what="the warnings")
         for node in cluster.nodes:
             resize(node.id, 2048)

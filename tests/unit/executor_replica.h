@@ -48,6 +48,12 @@ bool replica_is_removed(const struct replica *replica)
     return fake.removed;
 }
 
+uint64_t replica_declined_index(const struct replica *replica)
+{
+    (void)replica;
+    return 0;
+}
+
 bool replica_lacks_dataset(const struct replica *replica)
 {
     (void)replica;

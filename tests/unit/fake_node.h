@@ -452,6 +452,12 @@ static bool fake_loading, fake_replaying;
 static struct replica_snapshot_request *fake_snapshot_request;
 static enum replica_status fake_snapshot_status;
 static unsigned fake_loading_group = UINT_MAX; /* this one is loading, too */
+uint64_t replica_declined_index(const struct replica *replica)
+{
+    (void)replica;
+    return 0;
+}
+
 bool replica_lacks_dataset(const struct replica *replica)
 {
     return ((const struct group *)replica)->lacks_content;

@@ -13,7 +13,6 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
-#include "consensus/entries/declined.h"
 #include "store/address_space.h"
 #include "store/parts.h"
 #include "store/search.h"

@@ -351,8 +351,8 @@ START_TEST(a_reader_reads_ahead_within_a_bound)
     const void *data;
     ck_assert_uint_eq(ready, 1);
     ck_assert_uint_gt(snapshot_reader_peek(reader, &data), 0);
-    ck_assert_uint_gt(snapshot_reader_position(reader), 2u << 20);
-    ck_assert_uint_lt(snapshot_reader_position(reader), 4u << 20);
+    ck_assert_uint_gt(snapshot_reader_position(reader), 768u << 10); /* three small spans */
+    ck_assert_uint_le(snapshot_reader_position(reader), 1u << 20);
     snapshot_reader_close(reader);
     snap_run(mem);
     mem_env_free(mem);

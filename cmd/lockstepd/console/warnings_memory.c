@@ -129,7 +129,8 @@ static void warn_of_small_node(struct finder *f, const struct state_node *node)
     struct warning *w = add(f, WARNING_NORMAL, "node-memory", node->id);
 
     title(w, "The data is too large for the memory of node %s.", node->name.text);
-    explain(w, "Before its memory runs out, it stops applying the log, and forwards reads until a snapshot fits. If no "
+    explain(w, "Before its memory runs out, it stops applying the log, and forwards reads until a snapshot fits. Send "
+               "its clients to other nodes. If no "
                "voter can hold the data, requests are refused.");
     step(w,
          "Give it as much memory as the other nodes have, or delete keys until the data fits. It tries again "

@@ -41,6 +41,7 @@ static size_t size_in(struct choice choice, const struct session *s)
 struct sizes {
     size_t least, most;
     uint64_t n, sum;
+    const struct session *largest;
 };
 
 static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
@@ -51,11 +52,19 @@ static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
         const size_t bytes = size_in(choice, s);
         if (bytes > 0) {
             all.least = all.n++ > 0 ? min_u64(all.least, bytes) : bytes;
+            all.largest = bytes > all.most ? s : all.largest;
             all.most = max_u64(all.most, bytes);
             all.sum += bytes;
         }
     }
     return all;
+}
+
+/* True if the client is sending a large request, and reads its replies. */
+static bool is_uploading(const struct session *s)
+{
+    return conn_query_bytes(s->conn) >= PILED_BYTES && conn_output_bytes(s->conn) < PILED_BYTES &&
+           !session_is_blocked(s);
 }
 
 static bool exceeds(const struct sessions *owner, uint64_t limit)
@@ -86,8 +95,8 @@ static void evict(struct session *s, uint64_t limit, bool is_given)
  * If idle connections alone nearly fill what the node has for clients, each one that sends a request would be the
  * largest, and none would be served. Then the idle ones make room instead, for up to a quarter of the limit.
  *
- * The node stops reading from a blocked client whose input piles up, so it can't see when that client has gone. Such
- * clients count as one, or they would keep out every larger request for minutes. */
+ * The node stops reading from a blocked client whose input piles up, so it can't see when that client has gone. Beside
+ * an upload, such clients count as one, or they would keep out every larger request for minutes. */
 static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
     const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
@@ -96,7 +105,7 @@ static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 
     while (exceeds(owner, limit) && (all = sizes_of(owner, (struct choice){no_evict, false})).n > 0) {
         const struct sizes piled = sizes_of(owner, (struct choice){no_evict, true});
-        const struct choice choice = {no_evict, !is_chosen && piled.sum > all.most};
+        const struct choice choice = {no_evict, !is_chosen && piled.sum > all.most && is_uploading(all.largest)};
         const uint64_t idle = all.n * all.least;
         const bool takes_idle =
             !is_chosen && !choice.only_piled && idle > limit - limit / 8 && all.sum - idle <= limit / 4;

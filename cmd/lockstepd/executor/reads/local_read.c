@@ -92,7 +92,9 @@ static enum local_read_result check_local_read(struct executor *ex, struct local
     const uint64_t applied = replica_applied(ex->replica);
     uint64_t received;
 
-    if (read->mode != EXEC_LINEARIZABLE && replica_reads_refused(ex->replica)) { /* replica_read_local checks it too */
+    /* Reads of cold values take memory, which a node that declines entries lacks. replica_read_local covers both. */
+    if (read->mode != EXEC_LINEARIZABLE &&
+        (replica_reads_refused(ex->replica) || replica_declined_index(ex->replica) != 0)) {
         return NO;
     }
     if (read->mode == EXEC_STALE) {

@@ -4,7 +4,6 @@
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
-#include "consensus/entries/declined.h"
 #include "consensus/snapshot/file/snapshot.h"
 
 /* With less than this left, a node warns. With less than the second, it lets its data grow no further. */
