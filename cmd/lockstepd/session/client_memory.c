@@ -60,11 +60,12 @@ static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
     return all;
 }
 
-/* True if the client is sending a large request, and reads its replies. */
+/* True if the client is large because of its requests, whether they are arriving, queued or being executed. */
 static bool is_uploading(const struct session *s)
 {
-    return conn_query_bytes(s->conn) >= PILED_BYTES && conn_output_bytes(s->conn) < PILED_BYTES &&
-           !session_is_blocked(s);
+    const size_t kept = client_memory_bytes(s) - submit_bytes(s) - multi_bytes(s);
+
+    return kept + conn_output_bytes(s->conn) < conn_counted(s->conn) / 8 && !session_is_blocked(s);
 }
 
 static bool exceeds(const struct sessions *owner, uint64_t limit)
@@ -105,7 +106,8 @@ static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 
     while (exceeds(owner, limit) && (all = sizes_of(owner, (struct choice){no_evict, false})).n > 0) {
         const struct sizes piled = sizes_of(owner, (struct choice){no_evict, true});
-        const struct choice choice = {no_evict, !is_chosen && piled.sum > all.most && is_uploading(all.largest)};
+        const bool takes_piled = piled.sum > all.most && (piled.most == all.most || is_uploading(all.largest));
+        const struct choice choice = {no_evict, !is_chosen && takes_piled};
         const uint64_t idle = all.n * all.least;
         const bool takes_idle =
             !is_chosen && !choice.only_piled && idle > limit - limit / 8 && all.sum - idle <= limit / 4;
