@@ -55,16 +55,16 @@ static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint6
 static void take_offer(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                        const struct snapshot_meta *meta, uint64_t stopped)
 {
-    const bool fits = has_space(r, meta, offer->file_bytes, stopped);
+    const bool fits_on_disk = has_space(r, meta, offer->file_bytes, stopped);
 
     snapshot_dir_keep_part(r->snapshots.dir, meta->index, meta->term);
-    enum install_room room = snapshot_dir_is_removing(r->snapshots.dir) ? INSTALL_MAKES_ROOM : INSTALL_LACKS_ROOM;
-    if (fits) {
-        room = replica_install_make_room(r, meta->index, offer->file_bytes);
+    enum install_fit fit = snapshot_dir_is_removing(r->snapshots.dir) ? INSTALL_FITS_SOON : INSTALL_DOES_NOT_FIT;
+    if (fits_on_disk) {
+        fit = replica_install_free_memory(r, meta->index, offer->file_bytes);
     }
-    if (room == INSTALL_HAS_ROOM) {
+    if (fit == INSTALL_FITS) {
         fetch_begin(r, peer, offer, meta);
-    } else if (room == INSTALL_LACKS_ROOM) {
+    } else if (fit == INSTALL_DOES_NOT_FIT) {
         fetch_answer(r, peer->id, meta->file_id, MESSAGE_REFUSED_NO_SPACE, 0);
     } /* else the leader's next offer may fit */
 }

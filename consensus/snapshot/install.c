@@ -148,25 +148,25 @@ static void drop_dataset(struct replica *r)
                   (unsigned long long)r->install.index);
 }
 
-enum install_room replica_install_make_room(struct replica *r, uint64_t index, uint64_t file_bytes)
+enum install_fit replica_install_free_memory(struct replica *r, uint64_t index, uint64_t file_bytes)
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
     const uint64_t bytes = min_u64(file_bytes, SNAPSHOT_RECEIVER_BYTES);
 
     if (replica_may_buffer(r, bytes)) {
-        return INSTALL_HAS_ROOM;
+        return INSTALL_FITS;
     }
     /* Other groups may be what fills the memory. */
     if (r->install.dropped || fsm->drop == NULL || fsm->dataset_bytes(fsm->ctx) < bytes) {
         r->install.unfit_index = index;
-        return INSTALL_LACKS_ROOM;
+        return INSTALL_DOES_NOT_FIT;
     }
     if (!is_in_use(r)) {
         let_dataset_go(r);
         fsm->drop(fsm->ctx);
         replica_print(r, 1, "this node has dropped its data, to have memory for a snapshot: reads go to the leader");
     }
-    return INSTALL_MAKES_ROOM;
+    return INSTALL_FITS_SOON;
 }
 
 void replica_install_advance(struct replica *r)

@@ -19,8 +19,8 @@ struct replica_install {
 };
 
 /* Checks that there is memory to fetch a snapshot. If there is none, it drops the dataset if that may help. */
-enum install_room { INSTALL_HAS_ROOM, INSTALL_MAKES_ROOM, INSTALL_LACKS_ROOM };
-enum install_room replica_install_make_room(struct replica *r, uint64_t index, uint64_t file_bytes);
+enum install_fit { INSTALL_FITS, INSTALL_FITS_SOON, INSTALL_DOES_NOT_FIT };
+enum install_fit replica_install_free_memory(struct replica *r, uint64_t index, uint64_t file_bytes);
 /* Begin to install a file that is complete, verified, durable and listed in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_advance(struct replica *r);

@@ -55,11 +55,13 @@ def the_input_of_blocked_clients_that_have_gone_makes_room_for_a_larger_write() 
     """The node has stopped reading from them, so it can't see that they have closed."""
     requests = Client.encode("BLPOP", "nothing", 0) + Client.encode("SET", "key", b"v" * 100000) * 20
     with many_files(), full_nodes([128]) as (node,), node.client(TIMEOUT_S) as quiet:
+        node.call("SET", "large", b"v" * MIB)
         quiet.send("BLPOP", "queue", 0)
         while node.info("stats")["evicted_clients"] == "0":
             with socket.create_connection((HOST, node.port), TIMEOUT_S) as link, contextlib.suppress(ConnectionError):
                 link.send(requests, socket.MSG_DONTWAIT)
-        expect_equal(node.once("SET", "key", b"v" * MIB), "OK", "the reply")
+        expect_equal(len(node.once("GET", "large")), MIB, "the length of the reply")
+        expect_equal(node.once("SET", "key", b"v" * 4 * MIB), "OK", "the reply")
         node.call("RPUSH", "queue", "job")
         expect_equal(quiet.read(), [b"queue", b"job"], "the reply to a blocked client without further input")
 

@@ -18,6 +18,9 @@
 #define BUFFER_PART 32u
 #define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
 #define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
+/* A node that its data has outgrown (limits/outgrown.h) may have only a few MiB left, and reads fill several buffers.
+ */
+#define OUTGROWN_BUFFER_BYTES ((uint64_t)128 << 10)
 #define STALL_MS 1000u
 /* These are percentages of the scratch file. Above the first, garbage is collected sooner. Above the second, only
  * garbage collection writes. */
@@ -35,6 +38,9 @@ static struct store_tier_limits limits_of(const struct memory_budget *budget, ui
         .keep_bytes = max_u64(saturating_sub(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
         .buffer_bytes = min_u64(max_u64(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 
+    if (fixed_bytes > admitted_bytes / 8 * 9) {
+        limits.buffer_bytes = OUTGROWN_BUFFER_BYTES;
+    }
     /* An entry may add two buffers to wait_bytes. */
     limits.wait_bytes = max_u64(saturating_sub(data_bytes / 100 * WAIT_PERCENT, fixed_bytes + 2 * limits.buffer_bytes),
                                 limits.keep_bytes + step);
