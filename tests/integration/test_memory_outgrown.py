@@ -1,8 +1,11 @@
 """Learners that the data outgrows, and voters whose memory is lowered. The limits are real, so the system ends a node
 that passes its own."""
 
+import concurrent.futures
 import contextlib
 import itertools
+import os
+import random
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -15,6 +18,7 @@ from test_memory_account import TIMEOUT_S, account, limited, need_real_sizes
 from test_memory_swap import LARGEST, warnings
 from test_memory_traffic import FLAGS
 from test_spares import wait_log
+from test_tiering import fill, tier_dir
 
 NO_EVICTION = ["--election-timeout-ms", "1500"]
 
@@ -191,6 +195,28 @@ def a_small_voter_that_cannot_swap_reads_no_large_entry_beside_its_data() -> Non
         leader.call("DEL", "large", *range(100))
         expect_same_content(leader.cluster)
         wait_log(small, "can't swap large entries")
+
+
+@test
+def reads_of_cold_values_leave_a_nearly_full_voter_alive() -> None:
+    def read(seed: int) -> None:
+        keys = random.Random(seed)
+        for _ in range(40):
+            with contextlib.suppress(ConnectionError, EOFError), small.client(TIMEOUT_S) as client:  # it may be evicted
+                client.pipeline([("READMODE", "stale"), *[("GET", f"v:{i}") for i in keys.sample(range(8000), 300)]])
+
+    with voter_to_be_lowered() as (leader, small), concurrent.futures.ThreadPoolExecutor(4) as pool:
+        fill(leader, range(8000))
+        for batch in range(500):
+            leader.call("RPUSH", f"list:{batch % 10}", *[os.urandom(200) for _ in range(500)])
+        leader.cluster.wait_converged()
+        small.stop()
+        resize(small.id, 68)
+        small.start(["--tier-dir", tier_dir(small), "--tier-size", "400mb"]).wait_up()
+        leader.cluster.wait_converged()
+        list(pool.map(read, range(4)))
+        small.check_alive()
+        expect("fetching the snapshot" not in small.log_text(), "the voter has given up its data")
 
 
 def expect_refusals_until_memory_returns(n_voters: int) -> None:
