@@ -60,10 +60,10 @@ static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
     return all;
 }
 
-/* True if one request or its reply may explain the client's size. */
-static bool is_modest(const struct session *s)
+/* True if the client's output grows without requests, so that making way for it may be in vain. */
+static bool gets_messages(const struct session *s)
 {
-    return s->subscription_bytes == 0 && conn_counted(s->conn) <= s->owner->config->entry_bytes_max / 8 * 9;
+    return s->subscription_bytes != 0 || !list_empty(&s->monitor_link);
 }
 
 static bool exceeds(const struct sessions *owner, uint64_t limit)
@@ -94,8 +94,8 @@ static void evict(struct session *s, uint64_t limit, bool is_given)
  * If idle connections alone nearly fill what the node has for clients, each one that sends a request would be the
  * largest, and none would be served. Then the idle ones make room instead, for up to a quarter of the limit.
  *
- * The node stops reading from a blocked client whose input piles up, so it can't see when that client has gone. Beside
- * a modest client, such clients count as one, or they would keep out every larger request or reply for minutes. */
+ * The node stops reading from a blocked client whose input piles up, so it can't see when that client has gone. Such
+ * clients count as one, or they would keep out every larger request or reply for minutes. */
 static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 {
     const bool is_given = !no_evict && limit >= owner->config->maxmemory_clients;
@@ -104,7 +104,7 @@ static void evict_above(struct sessions *owner, uint64_t limit, bool no_evict)
 
     while (exceeds(owner, limit) && (all = sizes_of(owner, (struct choice){no_evict, false})).n > 0) {
         const struct sizes piled = sizes_of(owner, (struct choice){no_evict, true});
-        const bool takes_piled = piled.sum > all.most && is_modest(all.largest);
+        const bool takes_piled = piled.sum > all.most && !gets_messages(all.largest);
         const struct choice choice = {no_evict, !is_chosen && takes_piled};
         const uint64_t idle = all.n * all.least;
         const bool takes_idle =
