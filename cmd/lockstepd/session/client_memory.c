@@ -63,7 +63,8 @@ static struct sizes sizes_of(const struct sessions *owner, struct choice choice)
 /* True if the client's output grows without requests, so that making way for it may be in vain. */
 static bool gets_messages(const struct session *s)
 {
-    return s->subscription_bytes != 0 || !list_empty(&s->monitor_link);
+    return s->subscription_bytes != 0 || !list_empty(&s->monitor_link) || s->tracking != NULL ||
+           !list_empty(&s->redirected);
 }
 
 static bool exceeds(const struct sessions *owner, uint64_t limit)
