@@ -130,8 +130,7 @@ static void warn_of_small_node(struct finder *f, const struct state_node *node)
 
     title(w, "The data is too large for the memory of node %s.", node->name.text);
     explain(w, "Before its memory runs out, it stops applying the log, and forwards reads until a snapshot fits. Send "
-               "its clients to other nodes. If no "
-               "voter can hold the data, requests are refused.");
+               "its clients to other nodes. If no voter can hold the data, requests are refused.");
     step(w,
          "Give it as much memory as the other nodes have, or delete keys until the data fits. It tries again "
          "whenever the data has shrunk by a sixteenth.",

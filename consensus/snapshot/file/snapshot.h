@@ -25,10 +25,10 @@
 /* Largest chunks that travel between nodes. */
 #define SNAPSHOT_HEADER_BYTES_MAX (SNAPSHOT_CONFIGURATION_BYTES_MAX + ENV_BLOCK)
 #define SNAPSHOT_CHUNK_BYTES_MAX (SNAPSHOT_BLOCK_BYTES_MAX + 64u)
-/* Size of a file's name, including the NUL and the suffix .tmp or .part. */
 /* The most memory of a reader, and of a receiver, which includes a reader. */
 #define SNAPSHOT_READER_BYTES (9u << 20)
 #define SNAPSHOT_RECEIVER_BYTES (15u << 20)
+/* Size of a file's name, including the NUL and the suffix .tmp or .part. */
 #define SNAPSHOT_NAME_BYTES 56u
 #define SNAPSHOT_ERROR_BYTES 320u
 

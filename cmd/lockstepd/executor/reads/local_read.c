@@ -92,7 +92,7 @@ static enum local_read_result check_local_read(struct executor *ex, struct local
     const uint64_t applied = replica_applied(ex->replica);
     uint64_t received;
 
-    /* Reads of cold values take memory, which a node that declines entries lacks. replica_read_local covers both. */
+    /* Reads of cold values take memory, which a node that declines entries lacks. It takes no new grant either. */
     if (read->mode != EXEC_LINEARIZABLE &&
         (replica_reads_refused(ex->replica) || replica_declined_index(ex->replica) != 0)) {
         return NO;

@@ -18,8 +18,7 @@
 #define BUFFER_PART 32u
 #define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
 #define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
-/* A node that its data has outgrown (limits/outgrown.h) may have only a few MiB left, and reads fill several buffers.
- */
+/* An outgrown node (limits/outgrown.h) may have only a few MiB left, and reads fill several buffers. */
 #define OUTGROWN_BUFFER_BYTES ((uint64_t)128 << 10)
 #define STALL_MS 1000u
 /* These are percentages of the scratch file. Above the first, garbage is collected sooner. Above the second, only
