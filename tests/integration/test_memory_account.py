@@ -576,6 +576,22 @@ def merge_groups_stay_within_a_small_address_space() -> None:
 
 
 @test
+def the_account_counts_what_ulimit_d_counts() -> None:
+    """That leaves out the stacks on which scripts and long commands run, 8 MiB each."""
+    def surplus() -> int:
+        node.call("EVAL", "return redis.call('SET', 'key', 1)", 0)
+        status = Path(f"/proc/{node.process.pid}/status").read_text()
+        return account(node, "used") - int(status.split("VmData:")[1].split()[0]) * 1024
+
+    need_real_sizes()
+    with limited(Cluster(1), "ulimit -d 160000; exec") as cluster:
+        node = cluster.nodes[0]
+        surplus()
+        wait_for(lambda: account(node, "data") > 0, what="a measurement")
+        expect(surplus() < MIB, "the account counts %d bytes more", surplus())
+
+
+@test
 def a_group_is_refused_if_it_would_leave_no_room() -> None:
     """This maxmemory is safe with one group, but not with two."""
     need_real_sizes()

@@ -94,22 +94,6 @@ void machine_memory_find(struct memory_budget *budget)
     (void)machine_memory_refresh(budget, "");
 }
 
-uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
-{
-    const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    struct usage u;
-
-    if (!read_usage(&u)) {
-        const struct mallinfo2 heap = mallinfo2();
-        return data_bytes + heap.uordblks + heap.hblkhd;
-    }
-    if (!budget->counts_mappings) {
-        return (u.resident - u.of_files) * page;
-    }
-    const uint64_t mapped = (budget->rlimit_is_data ? u.data : u.address_space) * page;
-    return mapped - min_u64(mapped, budget->rlimit_used);
-}
-
 uint64_t machine_memory_of_kernel(const struct memory_budget *budget, uint64_t n_sockets)
 {
     const uint64_t charged = budget->cgroup[0] != '\0' ? cgroup_kernel_bytes(budget->cgroup) : UINT64_MAX;
@@ -152,6 +136,22 @@ static void read_mapped(const struct memory_budget *budget, uint64_t bytes[2])
     }
 }
 
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
+{
+    uint64_t mapped[2];
+    struct usage u;
+
+    read_mapped(budget, mapped);
+    if (mapped[0] != 0) {
+        return saturating_sub(mapped[0], budget->rlimit_used);
+    }
+    if (!budget->counts_mappings && read_usage(&u)) {
+        return (u.resident - u.of_files) * (uint64_t)sysconf(_SC_PAGESIZE);
+    }
+    const struct mallinfo2 heap = mallinfo2();
+    return data_bytes + heap.uordblks + heap.hblkhd;
+}
+
 uint64_t machine_memory_untouched(const struct memory_budget *budget)
 {
     uint64_t bytes[2];
@@ -167,9 +167,7 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     char path[CGROUP_PATH_BYTES];
 
     if (budget->counts_mappings) {
-        uint64_t mapped[2];
-        read_mapped(budget, mapped);
-        return saturating_sub(budget->bytes + budget->rlimit_used, mapped[0]);
+        return saturating_sub(budget->bytes, used_bytes);
     }
     (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
     read_sizes(path, names, system);
