@@ -67,6 +67,12 @@ enum replica_view_state {
     REPLICA_VIEW_WAITS     /* the stream is complete, but the state machine is not ready yet: ask again after a while */
 };
 
+enum replica_view_memory {
+    REPLICA_VIEW_KEEPS_LITTLE,
+    REPLICA_VIEW_KEEPS_MUCH, /* the next entries may make the view overflow */
+    REPLICA_VIEW_KEEPS_TOO_MUCH
+};
+
 /* Converts the state machine's dataset to a stream of bytes, and back. store/snapshot.h says more about each function.
  * At most one snapshot view and one load exist at a time; both end before the state machine does. */
 struct replica_fsm_snapshots {
@@ -82,6 +88,8 @@ struct replica_fsm_snapshots {
     /* Returns the bytes that entries have overwritten since view_begin, which are kept until they are emitted. After
      * each applied entry, call view_step until this is small. */
     size_t (*view_pending)(const void *cut);
+    /* Tells whether there is memory for all that the view keeps. Optional. */
+    enum replica_view_memory (*view_memory)(void *cut);
     void (*view_end)(void *cut);
     /* The size of the live dataset, in bytes. Optional. */
     uint64_t (*dataset_bytes)(void *ctx);
@@ -207,6 +215,13 @@ enum replica_arrival {
     REPLICA_COMMITTED_AHEAD /* and earlier entries, or large ones of other groups, are not applied yet */
 };
 
+/* Who is about to apply an entry. */
+enum replica_applier {
+    REPLICA_APPLIES_AS_FOLLOWER,
+    REPLICA_APPLIES_AS_LEADER,
+    REPLICA_APPLIES_AS_LAST /* a leader that has declined an entry in its term, and has found no successor */
+};
+
 /* Flow control that the replicas of one process share (entries/window.h). Starts as zeros. */
 struct replica_windows {
     /* public */
@@ -215,7 +230,7 @@ struct replica_windows {
     /* False if there is no memory to store so many bytes of entries, or to apply this unchecked one
      * (entries/declined.h). `data` is NULL until the entry has been read from the log. Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
-    bool (*can_apply)(void *ctx, const void *data, size_t len, bool leads);
+    bool (*can_apply)(void *ctx, const void *data, size_t len, enum replica_applier applier);
     /* False if the datasets leave no memory for buffers of so many bytes. Optional. */
     bool (*can_buffer)(void *ctx, uint64_t bytes);
     /* False if there is no memory to go on loading a snapshot. Optional. */

@@ -206,7 +206,8 @@ bool replica_apply_is_paused(const struct replica *r)
 __attribute__((noinline)) static bool next_waits(const struct replica *r)
 {
     return r->apply.busy || r->apply.reading || replica_awaits_snapshot(r) || replica_apply_is_paused(r) ||
-           replica_declined_waits(r) || r->apply.index + 1 >= drops_after(&r->log.drops, r->log.commit).first ||
+           replica_declined_waits(r) || r->take.hold.is_on ||
+           r->apply.index + 1 >= drops_after(&r->log.drops, r->log.commit).first ||
            (r->apply.index + 1 == r->stall.mark->stalled && wal_term_of(r->log.wal, r->log.commit) != r->core.term);
 }
 

@@ -57,13 +57,21 @@ bool replica_frame_skipped(struct replica *r, uint64_t peer, struct iovec head, 
     return has_entries;
 }
 
+static enum replica_applier applier_of(struct replica *r)
+{
+    if (r->core.role != CORE_LEADER) {
+        return REPLICA_APPLIES_AS_FOLLOWER;
+    }
+    r->declined.stuck_term = replica_is_stuck(r) ? r->core.term : r->declined.stuck_term;
+    return r->declined.stuck_term == r->core.term ? REPLICA_APPLIES_AS_LAST : REPLICA_APPLIES_AS_LEADER;
+}
+
 bool replica_may_apply(struct replica *r, const void *data, size_t len)
 {
     const struct replica_windows *w = r->config.windows;
-    const bool leads = r->core.role == CORE_LEADER;
 
     if (w == NULL || w->can_apply == NULL || replica_is_ready(r) ||
-        note(r, r->apply.index + 1, w->can_apply(w->ctx, data, len, leads))) {
+        note(r, r->apply.index + 1, w->can_apply(w->ctx, data, len, applier_of(r)))) {
         return true;
     }
     r->declined.retry_us = replica_now_us(r) + replica_heartbeat_us(r);

@@ -3,7 +3,8 @@
  * snapshot that covers it (integrity/rebuild.c).
  *
  * A leader has admitted the entries of its own term by its memory, and applies them all. If it declines an earlier one,
- * it looks for a successor, as a stalled leader does (integrity/stall.h). */
+ * it looks for a successor, as a stalled leader does (integrity/stall.h). If it finds none, the owner may let it
+ * use its last memory. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_DECLINED_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_DECLINED_H
 
@@ -11,9 +12,10 @@
 
 struct replica_declined {
     /* private */
-    uint64_t index;    /* the entry that was last declined, or 0 if it has been taken since */
-    uint64_t retry_us; /* it is not applied before this time, */
-    uint64_t term;     /* unless the term is no longer this one */
+    uint64_t index;      /* the entry that was last declined, or 0 if it has been taken since */
+    uint64_t retry_us;   /* it is not applied before this time, */
+    uint64_t term;       /* unless the term is no longer this one */
+    uint64_t stuck_term; /* the last term in which this node has led, and found no successor */
 };
 
 /* Call for a frame of `len` bytes from `peer` that did not fit into memory, and begins with `head`. Returns true if it

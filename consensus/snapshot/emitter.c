@@ -104,6 +104,11 @@ size_t snapshot_emitter_pending(const struct snapshot_emitter *e)
     return e->cut != NULL ? e->fsm->view_pending(e->cut) : 0;
 }
 
+enum replica_view_memory snapshot_emitter_memory(struct snapshot_emitter *e)
+{
+    return e->cut != NULL && e->fsm->view_memory != NULL ? e->fsm->view_memory(e->cut) : REPLICA_VIEW_KEEPS_LITTLE;
+}
+
 void snapshot_emitter_close(struct snapshot_emitter *e)
 {
     if (e->cut != NULL) {

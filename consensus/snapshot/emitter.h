@@ -41,6 +41,7 @@ enum emitter_status snapshot_emitter_step(struct snapshot_emitter *emitter, size
 bool snapshot_emitter_is_full(const struct snapshot_emitter *emitter);
 /* Returns the bytes that entries have overwritten since the view was opened, which are kept until they are emitted. */
 size_t snapshot_emitter_pending(const struct snapshot_emitter *emitter);
+enum replica_view_memory snapshot_emitter_memory(struct snapshot_emitter *emitter);
 /* Abort whatever is unfinished. May be called at any time, and more than once. */
 void snapshot_emitter_close(struct snapshot_emitter *emitter);
 

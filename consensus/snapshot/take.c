@@ -12,7 +12,8 @@
  *
  * Old values that entries replace are kept in memory until they are emitted, within a limit. The slices follow the
  * configured rate and the disk. To stay below the limit, each applied entry also emits until few old values are left,
- * if the writer accepts more. After the limit was passed, the next attempts follow the disk alone. */
+ * if the writer accepts more. After the limit was passed, the next attempts follow the disk alone, and
+ * entries wait for them at the limit: without a snapshot, the log would fill the disk. */
 #include "consensus/snapshot/take.h"
 
 #include <assert.h>
@@ -75,6 +76,7 @@ static void drop_work(struct replica *r)
     snapshot_emitter_close(&r->take.emitter);
     configuration_entry_fini(&r->take.configuration);
     r->take.state = TAKE_IDLE;
+    r->take.hold.is_on = false;
 }
 
 static void fail(struct replica *r, enum replica_status status, uint64_t retry_us, const char *why)
@@ -85,6 +87,12 @@ static void fail(struct replica *r, enum replica_status status, uint64_t retry_u
     r->take.retry_us = replica_now_us(r) + retry_us;
     drop_work(r);
     snapshot_requests_answer(&r->take.requests, status, NULL);
+}
+
+static void fail_outrun(struct replica *r)
+{
+    r->take.was_outrun = true;
+    fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
 }
 
 void replica_take_abandon(struct replica *r)
@@ -141,8 +149,7 @@ static bool step(struct replica *r, size_t bytes_max)
         r->take.state = TAKE_WRITING;
         break;
     case EMITTER_OVERFLOW:
-        r->take.was_outrun = true;
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
+        fail_outrun(r);
         break;
     case EMITTER_BROKEN:
         fail(r, REPLICA_CORRUPT, RETRY_US,
@@ -181,19 +188,38 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     r->env->ops->timer_set(r->env, &t->timer, t->slice_next_us);
 }
 
-void replica_take_applied(struct replica *r)
+static void emit_pending(struct replica *r)
 {
-    const struct replica_take *t = &r->take;
-
-    if (t->state != TAKE_EMITTING || snapshot_emitter_pending(&t->emitter) <= PENDING_BYTES) {
-        return;
-    }
     const uint64_t begin_us = replica_now_us(r);
     unsigned steps = PENDING_STEPS;
-    while (steps > 0 && step(r, EMITTER_STEP_BYTES) && snapshot_emitter_pending(&t->emitter) > PENDING_BYTES) {
+
+    while (steps > 0 && step(r, EMITTER_STEP_BYTES) && snapshot_emitter_pending(&r->take.emitter) > PENDING_BYTES) {
         steps--;
     }
     note_slice(r, begin_us);
+}
+
+/* Lets entries wait for the snapshot, or gives it up. They don't wait for one that makes no progress. */
+static void bound_memory(struct replica *r)
+{
+    struct replica_take *t = &r->take;
+    const enum replica_view_memory memory = snapshot_emitter_memory(&t->emitter);
+
+    if (!t->hold.is_on || t->hold.bytes != t->emitter.bytes) {
+        t->hold = (struct take_hold){.bytes = t->emitter.bytes, .until_us = replica_now_us(r) + replica_timeout_us(r)};
+    }
+    t->hold.is_on = memory != REPLICA_VIEW_KEEPS_LITTLE && t->was_outrun;
+    if (t->hold.is_on ? replica_now_us(r) >= t->hold.until_us : memory == REPLICA_VIEW_KEEPS_TOO_MUCH) {
+        fail_outrun(r);
+    }
+}
+
+void replica_take_applied(struct replica *r)
+{
+    if (r->take.state == TAKE_EMITTING && snapshot_emitter_pending(&r->take.emitter) > PENDING_BYTES) {
+        emit_pending(r);
+        bound_memory(r);
+    }
 }
 
 /* Nothing to do: waking the loop is enough, since the snapshot continues at the end of each iteration. */
@@ -333,6 +359,7 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
     }
     if (!r->apply.busy && t->state == TAKE_EMITTING) {
         emit_slice(r, now_us);
+        bound_memory(r);
     }
     if (t->state == TAKE_WRITTEN && r->log.stored >= t->info.index) {
         conclude(r, now_us);

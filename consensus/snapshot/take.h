@@ -15,6 +15,12 @@ enum take_state {
 };
 
 struct replica_take {
+    /* public inside consensus/, read only */
+    struct take_hold {
+        bool is_on;        /* no entry is applied, since the snapshot has no memory for more old values */
+        uint64_t bytes;    /* what was emitted at the last check */
+        uint64_t until_us; /* the snapshot is given up then, unless it has emitted more */
+    } hold;
     /* private */
     enum take_state state;
     struct snapshot_emitter emitter;

@@ -9,12 +9,13 @@ import random
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+import privileges
 from cgroups import cgroup_of, memory_cgroups, resize
 from cluster import Cluster, Node, RespError, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_backup import addr, run
 from test_memory import MIB
-from test_memory_account import TIMEOUT_S, account, limited, need_real_sizes
+from test_memory_account import CGROUP, TIMEOUT_S, account, limited, need_real_sizes
 from test_memory_swap import LARGEST, warnings
 from test_memory_traffic import FLAGS
 from test_spares import wait_log
@@ -248,6 +249,27 @@ def a_single_node_that_is_too_small_for_its_log_goes_on_when_it_gets_memory() ->
 @test
 def voters_that_are_all_too_small_for_their_logs_go_on_when_they_get_memory() -> None:
     expect_refusals_until_memory_returns(3)
+
+
+@test
+def a_single_node_uses_its_last_memory_to_finish_its_log() -> None:
+    """A file stands in for the cgroup, so that the kernel's memory does not blur the margin."""
+    def deletes() -> bool:
+        with node.client() as client:
+            return client.pipeline([("DEL", 0)]) == [1]
+
+    need_killing_limits()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    with limited(Cluster(1), CGROUP.format(2048 * MIB)) as cluster:
+        node = cluster.nodes[0]
+        write_large_keys(node)
+        node.stop()
+        node.start().wait_up()
+        wait_for(lambda: node.call("DBSIZE") == 260 and account(node, "data") > 260 * 500000, what="the replay")
+        limited(cluster, CGROUP.format(account(node, "used") + 3 * MIB))
+        node.stop()
+        node.start().wait_up()
+        wait_for(deletes, what="a deletion", check=node.check_alive)
 
 
 @test

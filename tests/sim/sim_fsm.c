@@ -267,9 +267,10 @@ static bool can_buffer_cb(void *ctx, uint64_t bytes)
     return ((const struct sim_node *)ctx)->full_at_index == 0;
 }
 
-static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
+static bool can_apply_cb(void *ctx, const void *data, size_t len, enum replica_applier applier)
 {
     const struct sim_node *node = ctx;
+    const bool leads = applier != REPLICA_APPLIES_AS_FOLLOWER;
 
     (void)data;
     return !is_full(node) && (leads || node->declines_to_apply == 0 || len < node->declines_to_apply);

@@ -20,6 +20,7 @@ struct toy {
     bool waits;       /* its stream is complete, and it is not ready */
     unsigned n_waits; /* so often it has said so */
     bool lies;        /* its stream says another sum than it has */
+    enum replica_view_memory keeps;
     unsigned cuts, loads;
 };
 
@@ -130,6 +131,11 @@ toy_cut_step(void *handle, size_t bytes_max, void (*emit)(void *emit_ctx, const 
     }
     cut->toy->n_waits += cut->toy->waits ? 1 : 0;
     return cut->toy->waits ? REPLICA_VIEW_WAITS : REPLICA_VIEW_DONE;
+}
+
+static inline enum replica_view_memory toy_cut_memory(void *handle)
+{
+    return ((struct toy_cut *)handle)->toy->keeps;
 }
 
 static inline size_t toy_cut_pending(const void *handle)
@@ -301,6 +307,7 @@ static inline void setup(void)
                                                .view_begin = toy_cut_begin,
                                                .view_step = toy_cut_step,
                                                .view_pending = toy_cut_pending,
+                                               .view_memory = toy_cut_memory,
                                                .view_end = toy_cut_end,
                                                .load_begin = toy_load_begin,
                                                .load_displace = toy_load_displace,

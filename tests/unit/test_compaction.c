@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
+#include "cmd/lockstepd/util/account.h"
 #include "store/address_space.h"
 #include "store/arg.h"
 #include "store/keyspace/state.h"
@@ -264,21 +265,62 @@ START_TEST(a_snapshot_that_keeps_flushed_keys_counts_as_overhead)
 }
 END_TEST
 
-START_TEST(such_a_snapshot_is_given_up_when_memory_is_short)
+/* The process uses as many bytes as `ctx` points to. */
+static uint64_t measure_cb(void *ctx)
 {
-    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
+    return *(const uint64_t *)ctx;
+}
+
+static void trim_cb(void *ctx)
+{
+    (void)ctx;
+}
+
+START_TEST(such_a_snapshot_leaves_a_sixteenth_of_the_memory_free)
+{
+    uint64_t used = 100 * MIB;
+    struct account account = {.measure = measure_cb, .trim = trim_cb, .ctx = &used};
+    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .memory_bytes = 128 * MIB, .account = &account};
+    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
+    struct replica_view shown;
+
+    account_tick(&account, 120 * MIB, 0);
+    set_filled(fsm.store, "a", 40 * MIB, 1);
+    void *cut = table.view_begin(&fsm, &shown);
+    tell(fsm.store, "FLUSHALL");
+    ck_assert_int_eq(table.view_memory(cut), REPLICA_VIEW_KEEPS_LITTLE);
+    used = 113 * MIB;
+    account_tick(&account, 120 * MIB, 0);
+    ck_assert_int_eq(table.view_memory(cut), REPLICA_VIEW_KEEPS_TOO_MUCH);
+    table.view_end(cut);
+    store_free(fsm.store);
+}
+END_TEST
+
+/* The copies of small keys are not in the store's footprint. */
+START_TEST(one_entry_keeps_at_most_half_of_the_free_memory_in_strings)
+{
+    uint64_t used = 100 * MIB;
+    struct account account = {.measure = measure_cb, .trim = trim_cb, .ctx = &used};
+    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .memory_bytes = 128 * MIB, .account = &account};
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
     struct bytes stream = {0};
     struct replica_view shown;
+    char key[16];
 
-    set_filled(fsm.store, "a", 10 * MIB, 1);
-    set_filled(fsm.store, "b", 10 * MIB, 2);
+    account_tick(&account, 120 * MIB, 0);
+    for (unsigned i = 0; i < 6000; i++) {
+        (void)snprintf(key, sizeof key, "%u", i);
+        set_filled(fsm.store, key, 2048, 1);
+    }
     void *cut = table.view_begin(&fsm, &shown);
-    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_MORE);
-    tell(fsm.store, "FLUSHALL");
-    fsm.is_short = false;
-    ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_MORE);
-    fsm.is_short = true;
+    for (unsigned i = 0; i < 6000; i++) {
+        (void)snprintf(key, sizeof key, "%u", i);
+        set_filled(fsm.store, key, 2048, 2);
+        if (i == 2000 || i == 3000) {
+            ck_assert_int_eq(table.view_memory(cut), i == 2000 ? REPLICA_VIEW_KEEPS_LITTLE : REPLICA_VIEW_KEEPS_MUCH);
+        }
+    }
     ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_OVERFLOW);
     table.view_end(cut);
     bytes_fini(&stream);
@@ -286,40 +328,9 @@ START_TEST(such_a_snapshot_is_given_up_when_memory_is_short)
 }
 END_TEST
 
-/* 40 MiB, all of which only the cut keeps. */
-static enum replica_view_state flushed_attempt(struct fsm_snapshot *fsm)
-{
-    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(fsm);
-    enum replica_view_state state = REPLICA_VIEW_MORE;
-    struct bytes stream = {0};
-    struct replica_view shown;
-
-    set_filled(fsm->store, "a", 40 * MIB, 1);
-    void *cut = table.view_begin(fsm, &shown);
-    tell(fsm->store, "FLUSHALL");
-    while (state == REPLICA_VIEW_MORE) {
-        state = table.view_step(cut, MIB, bytes_add, &stream);
-    }
-    table.view_end(cut);
-    bytes_fini(&stream);
-    return state;
-}
-
-START_TEST(each_retry_may_keep_twice_as_much)
-{
-    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
-
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_DONE);
-    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_VIEW_OVERFLOW);
-    store_free(fsm.store);
-}
-END_TEST
-
 START_TEST(copies_of_trees_hurry_a_snapshot_before_it_overflows)
 {
-    struct fsm_snapshot fsm = {.store = filled(adds[0], 1, 56000), .is_short = true};
+    struct fsm_snapshot fsm = {.store = filled(adds[0], 1, 56000)};
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
     struct bytes stream = {0};
     struct replica_view shown;
@@ -373,8 +384,8 @@ int main(void)
     tcase_add_loop_test(tests, values_change_their_size_within_a_limit_on_address_space, 0,
                         sizeof changes / sizeof *changes);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
-    tcase_add_test(tests, such_a_snapshot_is_given_up_when_memory_is_short);
-    tcase_add_test(tests, each_retry_may_keep_twice_as_much);
+    tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
+    tcase_add_test(tests, one_entry_keeps_at_most_half_of_the_free_memory_in_strings);
     tcase_add_test(tests, copies_of_trees_hurry_a_snapshot_before_it_overflows);
     tcase_add_test(tests, displaced_content_leaves_revision_and_time);
     return suite_run(suite);

@@ -346,6 +346,56 @@ START_TEST(once_outrun_the_rate_does_not_hold_until_one_succeeds)
 }
 END_TEST
 
+/* Begins a second attempt that can't end yet, after the first has lacked memory. */
+static void begin_retry(struct asked *asked)
+{
+    write_entries(1);
+    toy.waits = true;
+    toy.keeps = REPLICA_VIEW_KEEPS_MUCH;
+    ask(asked);
+    turns(20);
+    write_entries(1);
+    ck_assert_uint_eq(toy.revision, 2);
+    toy.keeps = REPLICA_VIEW_KEEPS_TOO_MUCH;
+    turns(2);
+    ck_assert_int_eq(asked->status, REPLICA_BUSY);
+    turns(6000);
+    ask(asked);
+    turns(20);
+    write_entries(1);
+    ck_assert_uint_eq(toy.revision, 2);
+}
+
+START_TEST(entries_wait_for_a_retry_until_it_has_memory)
+{
+    struct asked asked;
+
+    begin_retry(&asked);
+    toy.keeps = REPLICA_VIEW_KEEPS_LITTLE;
+    turns(2);
+    ck_assert_uint_eq(toy.revision, 3);
+    toy.keeps = REPLICA_VIEW_KEEPS_MUCH;
+    turns(2);
+    write_entries(1);
+    ck_assert_uint_eq(toy.revision, 3);
+    toy.waits = false;
+    turns(100);
+    ck_assert_int_eq(asked.status, REPLICA_OK);
+    ck_assert_uint_eq(toy.revision, 4);
+}
+END_TEST
+
+START_TEST(entries_do_not_wait_for_a_snapshot_without_progress)
+{
+    struct asked asked;
+
+    begin_retry(&asked);
+    turns(3000);
+    ck_assert_uint_eq(look().snapshots_failed, 2);
+    ck_assert_uint_eq(toy.revision, 3);
+}
+END_TEST
+
 /* It is asked now and then, and the loop does other things meanwhile. */
 START_TEST(a_state_machine_may_take_its_time)
 {
@@ -708,6 +758,8 @@ int main(void)
     tcase_add_test(tcase, a_request_may_be_taken_back);
     tcase_add_test(tcase, the_writer_holds_it_back);
     tcase_add_test(tcase, its_rate_is_kept);
+    tcase_add_test(tcase, entries_wait_for_a_retry_until_it_has_memory);
+    tcase_add_test(tcase, entries_do_not_wait_for_a_snapshot_without_progress);
     tcase_add_test(tcase, once_outrun_the_rate_does_not_hold_until_one_succeeds);
     tcase_add_test(tcase, the_size_of_the_log_asks_for_one);
     tcase_add_test(tcase, content_that_shrinks_further_ends_the_pause_after_a_failure);

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/number.h"
+#include "cmd/lockstepd/util/account.h"
 #include "store/snapshot.h"
 #include "store/tier.h"
 
@@ -24,14 +26,15 @@ struct fsm_view {
     struct store_snapshot *snapshot;
     uint64_t revision;
     uint64_t overhead_bytes; /* the store's overhead when the snapshot began */
+    uint64_t side_bytes;     /* the most old strings that the store keeps: an entry that needs more ends the snapshot */
+    uint64_t granted_bytes;  /* kept_bytes when the account last granted it */
 };
 
-/* While memory is short, a snapshot may pin only a limited amount of values that writes have replaced. Each retry may
- * pin twice as much, and finally everything: without a snapshot the log would fill the disk. */
-#define KEPT_DOUBLINGS 5u
-#define KEPT_PART (1u << KEPT_DOUBLINGS)
-#define KEPT_BYTES ((uint64_t)16 * 1024 * 1024)
-#define TIER_SIDE_PART 12u
+/* A snapshot may keep 1/KEPT_PART of the memory, or KEPT_BYTES, without asking the account. */
+#define KEPT_PART 64u
+#define KEPT_BYTES ((uint64_t)2 * 1024 * 1024)
+/* It needs no memory for a copy of what it keeps, so it leaves at most this part of the memory to other holders. */
+#define LEFT_PART 16u
 
 static uint64_t overhead_bytes(const struct store *store)
 {
@@ -41,13 +44,15 @@ static uint64_t overhead_bytes(const struct store *store)
     return footprint.overhead_bytes;
 }
 
-/* With tiering, one entry can replace more values than the node's memory holds. */
-static size_t side_bytes_max(const struct fsm_snapshot *fsm)
+static uint64_t unasked_bytes(const struct fsm_snapshot *fsm)
 {
-    const uint64_t part = fsm->memory_bytes / TIER_SIDE_PART;
+    return max_u64(fsm->memory_bytes / KEPT_PART, KEPT_BYTES);
+}
 
-    return fsm->tier != NULL && part != 0 && part < STORE_SNAPSHOT_SIDE_BYTES ? (size_t)part
-                                                                              : STORE_SNAPSHOT_SIDE_BYTES;
+/* The account is asked only between entries, and a single one can replace more values than the memory holds. */
+static uint64_t side_bytes_max(const struct fsm_snapshot *fsm)
+{
+    return min_u64(max_u64(account_free(fsm->account) / 2, 2 * unasked_bytes(fsm)), STORE_SNAPSHOT_SIDE_BYTES);
 }
 
 static void *view_begin(void *ctx, struct replica_view *cut)
@@ -59,8 +64,8 @@ static void *view_begin(void *ctx, struct replica_view *cut)
     if (taken == NULL) {
         return NULL;
     }
-    taken->fsm = fsm;
-    taken->snapshot = store_snapshot_begin(fsm->store, side_bytes_max(fsm));
+    *taken = (struct fsm_view){.fsm = fsm, .side_bytes = side_bytes_max(fsm)};
+    taken->snapshot = store_snapshot_begin(fsm->store, taken->side_bytes);
     if (taken->snapshot == NULL) {
         free(taken);
         return NULL;
@@ -75,33 +80,35 @@ static void *view_begin(void *ctx, struct replica_view *cut)
     return taken;
 }
 
-/* Memory pinned by the snapshot, measured as the growth of the store's overhead. The store itself limits only the
- * strings that it keeps, not shared trees or the data dropped by FLUSHALL. */
+/* Returns the memory that the snapshot pins. Copies of shared trees show only as growth of the store's overhead, and
+ * copies of small keys only in the snapshot's own count. */
 static uint64_t kept_bytes(const struct fsm_view *taken)
 {
-    const uint64_t now = overhead_bytes(taken->fsm->store);
-
-    return now > taken->overhead_bytes ? now - taken->overhead_bytes : 0;
+    return max_u64(saturating_sub(overhead_bytes(taken->fsm->store), taken->overhead_bytes),
+                   store_snapshot_bytes(taken->snapshot));
 }
 
-/* How many bytes of replaced values the first attempt at a snapshot may pin. */
-static uint64_t allowed_bytes(const struct fsm_snapshot *fsm)
+static enum replica_view_memory view_memory(void *cut)
 {
-    const uint64_t part = fsm->memory_bytes / KEPT_PART;
+    struct fsm_view *taken = cut;
+    const struct fsm_snapshot *fsm = taken->fsm;
+    const uint64_t kept = kept_bytes(taken), left = min_u64(kept, fsm->memory_bytes / LEFT_PART);
 
-    return part > KEPT_BYTES ? part : KEPT_BYTES;
+    /* Growth may be data that has only changed hands. A refusal has measured, and so the second request tells. */
+    if (kept > unasked_bytes(fsm) && !account_grants(fsm->account, left, saturating_sub(kept, taken->granted_bytes)) &&
+        !account_grants(fsm->account, left, 0)) {
+        return REPLICA_VIEW_KEEPS_TOO_MUCH;
+    }
+    taken->granted_bytes = kept;
+    return store_snapshot_pending(taken->snapshot) > taken->side_bytes / 2 ? REPLICA_VIEW_KEEPS_MUCH
+                                                                           : REPLICA_VIEW_KEEPS_LITTLE;
 }
 
 static enum replica_view_state view_step(void *cut, size_t bytes_max,
                                          void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
     const struct fsm_view *taken = cut;
-    struct fsm_snapshot *fsm = taken->fsm;
-
-    if (fsm->is_short && fsm->given_up < KEPT_DOUBLINGS && kept_bytes(taken) > allowed_bytes(fsm) << fsm->given_up) {
-        fsm->given_up++;
-        return REPLICA_VIEW_OVERFLOW;
-    }
+    const struct fsm_snapshot *fsm = taken->fsm;
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
     if (state != STORE_SNAPSHOT_DONE) {
         return state == STORE_SNAPSHOT_MORE && store_snapshot_waits(taken->snapshot) ? REPLICA_VIEW_WAITS
@@ -110,18 +117,16 @@ static enum replica_view_state view_step(void *cut, size_t bytes_max,
     if (fsm->is_durable != NULL && !fsm->is_durable(fsm->ctx, taken->revision)) {
         return REPLICA_VIEW_WAITS;
     }
-    fsm->given_up = 0;
     return REPLICA_VIEW_DONE;
 }
 
 /* Writing a snapshot does not free copied trees at once, and a growing dataset looks the same. So pinned bytes speed
- * the snapshot up only when they exceed half of what is allowed. */
+ * the snapshot up only when they exceed what it may keep without asking. */
 static size_t view_pending(const void *cut)
 {
     const struct fsm_view *taken = cut;
-    const uint64_t kept = kept_bytes(taken), calm = allowed_bytes(taken->fsm) / 2;
 
-    return store_snapshot_pending(taken->snapshot) + (size_t)(kept > calm ? kept - calm : 0);
+    return store_snapshot_pending(taken->snapshot) + saturating_sub(kept_bytes(taken), unasked_bytes(taken->fsm));
 }
 
 static void view_end(void *cut)
@@ -250,6 +255,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .view_begin = view_begin,
                                           .view_step = view_step,
                                           .view_pending = view_pending,
+                                          .view_memory = view_memory,
                                           .view_end = view_end,
                                           .dataset_bytes = dataset_bytes,
                                           .is_shrinking = is_shrinking,

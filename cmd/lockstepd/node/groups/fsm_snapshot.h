@@ -7,6 +7,8 @@
 #include "consensus/replica.h"
 #include "store/store.h"
 
+struct account;
+
 /* The owner fills in this struct, and keeps it until the replica is closed. */
 struct fsm_snapshot {
     struct store *store;        /* the live store */
@@ -15,7 +17,7 @@ struct fsm_snapshot {
      * process without a message. */
     uint64_t memory_bytes;
     const struct store_tier_config *tier; /* borrowed; NULL: no tiering */
-    bool is_short;                        /* that memory is nearly used up; may change at any time */
+    struct account *account;              /* borrowed; grants what a snapshot keeps of old values. Optional */
     /* Called after a snapshot up to entry `index` has replaced the store's dataset. Optional. */
     void (*installed)(void *ctx, uint64_t index);
     /* Called when a snapshot of the current dataset begins. Optional. */
@@ -24,7 +26,6 @@ struct fsm_snapshot {
      * log may be compacted. The snapshot is not finished until then. Set it together with `taking`. */
     bool (*is_durable)(void *ctx, uint64_t revision);
     void *ctx;
-    unsigned given_up; /* private: snapshots abandoned in a row because memory was short */
 };
 
 /* `fsm` is borrowed by the vtable. */

@@ -43,6 +43,7 @@ struct group {
     struct executor *executor;
     struct replica_fsm fsm;
     struct fsm_snapshot fsm_snapshot;
+    bool is_memory_short;
     struct replica_fsm_snapshots fsm_snapshots;
     struct replica *replica;
     struct known_nodes *known;
@@ -209,6 +210,7 @@ static void fsm_init(struct group *group)
     group->fsm_snapshot.store = group->store;
     group->fsm_snapshot.memory_bytes = group->config.settings.memory_bytes;
     group->fsm_snapshot.tier = group->config.settings.tier;
+    group->fsm_snapshot.account = group->config.settings.account;
     group->fsm_snapshot.installed = fsm_installed;
     group->fsm_snapshot.taking = fsm_taking;
     group->fsm_snapshot.is_durable = fsm_is_durable;
@@ -755,13 +757,13 @@ void group_tidy(struct group *group)
     }
     note_copies(group);
     check_indexes(group);
-    store_plan_compaction(group->store, group->fsm_snapshot.is_short);
+    store_plan_compaction(group->store, group->is_memory_short);
     tidy_store(group);
 }
 
 void group_set_memory_short(struct group *group, bool is_short)
 {
-    group->fsm_snapshot.is_short = is_short;
+    group->is_memory_short = is_short;
 }
 
 void group_configure(struct group *group, const struct group_settings *settings)

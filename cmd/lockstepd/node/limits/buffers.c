@@ -77,7 +77,7 @@ static bool has_capacity_cb(void *ctx, uint64_t queued, uint64_t bytes)
  * Otherwise it returns why they can't. */
 static const char *why_declined(struct node_memory *m, uint64_t bytes, uint64_t needed, uint64_t most)
 {
-    const bool fits = m->account.fatal_bytes == 0 || used_bytes(m) + needed <= most;
+    const bool fits = used_bytes(m) + needed <= most;
     const char *why = fits ? NULL : why_not_swapped(m, TRAFFIC_COPIES * bytes);
 
     return why == NULL || account_reserve_below(&m->account, needed, most) ? NULL : why;
@@ -123,15 +123,15 @@ static bool can_store_cb(void *ctx, uint64_t bytes, enum replica_arrival arrival
 
 /* The parts of an entry are small, but they are joined in memory. They stay there while a snapshot is fetched instead,
  * so they leave the account's margin to that. */
-static bool can_apply_cb(void *ctx, const void *data, size_t len, bool leads)
+static bool can_apply_cb(void *ctx, const void *data, size_t len, enum replica_applier applier)
 {
     struct node_memory *m = ctx;
     const uint64_t bytes = data != NULL ? store_join_bytes(data, len) : 0;
 
-    if (!outgrown_can_apply(m, max_u64(len, bytes), data != NULL)) {
+    if (!outgrown_can_apply(m, max_u64(len, bytes), data != NULL, applier == REPLICA_APPLIES_AS_LAST)) {
         return false;
     }
-    return leads || bytes < SWAPPABLE_BYTES_MIN ||
+    return applier != REPLICA_APPLIES_AS_FOLLOWER || bytes < SWAPPABLE_BYTES_MIN ||
            note_entry(m, bytes, why_declined(m, bytes, bytes, m->account.limit_bytes), false);
 }
 

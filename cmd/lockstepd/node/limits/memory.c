@@ -128,7 +128,9 @@ static uint64_t work_bytes(const struct node_memory *m)
 /* Idle memory raises the account's limit. If work counted as idle, each large request would make room for the next. */
 static void tick_account(struct node_memory *m, uint64_t work)
 {
-    account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
+    const uint64_t limit = memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes);
+
+    account_tick(&m->account, limit + m->overcommit.extra_bytes, m->held_bytes);
     if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes + m->kernel_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
@@ -142,9 +144,10 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 {
     struct config *c = node_config(node);
 
-    *m = (struct node_memory){.node = node, .is_shared = true, .least.bound.id = c->id};
+    *m = (struct node_memory){.node = node, .is_shared = true, .least.bound.id = c->id, .overcommit = OVERCOMMIT_NONE};
     capacity_measure(&m->budget, c, n_groups);
-    m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m};
+    m->account = (struct account){
+        .measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m, .fatal_bytes = m->budget.bytes};
     tick_account(m, 0);
     c->account = &m->account;
     c->windows = &m->windows;
@@ -191,6 +194,31 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
         g->logical_bytes = bytes + g->awaited_bytes - lag_bytes(m, i, bytes);
     }
     return g->logical_bytes;
+}
+
+static uint64_t resident_bytes(const struct node_memory *m, unsigned i)
+{
+    return max_u64(store_resident_memory(group_store(node_group(m->node, i)), m->least.is_tiered), 1);
+}
+
+static uint64_t all_resident_bytes(const struct node_memory *m)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        bytes += is_measurable(node_group(m->node, i)) ? resident_bytes(m, i) : m->groups[i].resident_bytes;
+    }
+    return bytes;
+}
+
+static uint64_t all_awaited_bytes(const struct node_memory *m)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        bytes += m->groups[i].awaited_bytes;
+    }
+    return bytes;
 }
 
 /* A group that is partitioned from this node may still be written elsewhere, and its leader then has no contact with
@@ -265,8 +293,7 @@ static uint64_t given_limit(const struct config *c)
     return config_group_maxmemory(c, c->maxmemory_safe);
 }
 
-/* True if the operator has set maxmemory above what is safe. That overrules what a resource limit leaves for data. */
-static bool is_overruled(const struct node_memory *m)
+bool node_memory_is_overcommitted(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
 
@@ -277,7 +304,7 @@ static bool is_overruled(const struct node_memory *m)
  * writes. */
 static bool lacks_address_space(const struct node_memory *m)
 {
-    return m->lacks_space && !is_overruled(m);
+    return m->lacks_space && !node_memory_is_overcommitted(m);
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -290,7 +317,7 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
 {
     uint64_t waste = 0;
 
-    if (!m->budget.counts_mappings || is_overruled(m)) {
+    if (!m->budget.counts_mappings) {
         return UINT64_MAX;
     }
     if (m->lacks_space) {
@@ -304,6 +331,39 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
                    m->budget.bytes / 64);
 }
 
+static void measure_overcommit(struct node_memory *m)
+{
+    if (!node_memory_is_overcommitted(m)) {
+        m->overcommit = OVERCOMMIT_NONE;
+        return;
+    }
+    const struct usage u = usage_of(m);
+    const struct overcommit_data data = {u.logical_bytes, all_awaited_bytes(m), all_resident_bytes(m)};
+
+    m->overcommit = overcommit_measure(m, data, min_u64(node_config(m->node)->maxmemory_default, mappable_data(m, &u)));
+}
+
+/* Returns the most that group `i` can hold, whatever its limit. With overcommit it may take all that is free. */
+static uint64_t group_most(const struct node_memory *m, const struct usage *u, unsigned i)
+{
+    const uint64_t own = m->groups[i].logical_bytes;
+
+    if (node_memory_is_overcommitted(m)) {
+        return max_u64(memory_budget_fitting(m->overcommit.logical_max, own, u->logical_bytes - own), 1);
+    }
+    return m->budget.counts_mappings
+               ? memory_budget_group(mappable_data(m, u), node_groups(m->node), own, u->logical_bytes)
+               : UINT64_MAX;
+}
+
+/* Returns the part of `grace` for which there is memory. `limit` is that of a group which can hold `most`. */
+static uint64_t fitting_grace(const struct node_memory *m, uint64_t grace, uint64_t limit, uint64_t most)
+{
+    const uint64_t beyond = m->overcommit.grace_bytes / m->budget.n_groups;
+
+    return node_memory_is_overcommitted(m) ? min_u64(grace, saturating_sub(most, limit) + beyond) : grace;
+}
+
 /* The limit of a group without what tiering adds. */
 static uint64_t memory_limit_of(const struct config *c)
 {
@@ -315,11 +375,15 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
 {
     const struct config *c = node_config(m->node);
     const uint64_t part = merge_part(u, c->maxmemory_default);
-    const uint64_t most = min_u64(shares ? part : memory_limit_of(c), c->maxmemory != 0 ? c->maxmemory : UINT64_MAX);
+    const uint64_t given = min_u64(shares ? part : memory_limit_of(c), c->maxmemory != 0 ? c->maxmemory : UINT64_MAX);
+    const uint64_t fitting = merge_part(u, m->overcommit.logical_max), most = min_u64(given, fitting);
+
+    grace = fitting_grace(m, grace, most, fitting);
     const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
-    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, mappable_data(m, u));
+    const uint64_t mappable = node_memory_is_overcommitted(m) ? UINT64_MAX : mappable_data(m, u);
+    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, mappable);
     const uint64_t taken = shares ? u->home_counted + (reserves ? u->other_claims : 0) : u->home_bytes;
     const uint64_t limit = min_u64(merge_limit(m, u, data, u->home_bytes), most);
     const uint64_t unclaimed = min_u64(merge_limit(m, u, data, taken), most);
@@ -346,13 +410,10 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
     const uint64_t most = (tiers || is_default) && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
-    const uint64_t share = share_of(m, u, i), mappable = mappable_data(m, u);
+    const uint64_t share = share_of(m, u, i), fitting = group_most(m, u, i);
 
-    g->limit_bytes = is_default || (tiers && m->is_shared) ? share : each;
-    if (mappable != UINT64_MAX) {
-        g->limit_bytes = min_u64(
-            g->limit_bytes, memory_budget_group(mappable, node_groups(m->node), g->logical_bytes, u->logical_bytes));
-    }
+    g->limit_bytes = min_u64(is_default || (tiers && m->is_shared) ? share : each, fitting);
+    grace = fitting_grace(m, grace, g->limit_bytes, fitting);
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, policy_of(m));
@@ -385,12 +446,7 @@ static uint64_t burst_bytes(const struct node_memory *m)
     const uint64_t planned = max_u64(m->least.bound.bytes, given_limit(node_config(m->node))) / BURST_PART;
     const uint64_t left = account_free(&m->account) / BURST_FREE_PART / m->budget.n_groups;
 
-    return is_overruled(m) ? planned : min_u64(planned, max_u64(left, BURST_BYTES_MIN));
-}
-
-static uint64_t resident_bytes(const struct node_memory *m, unsigned i)
-{
-    return max_u64(store_resident_memory(group_store(node_group(m->node, i)), m->least.is_tiered), 1);
+    return min_u64(planned, max_u64(left, BURST_BYTES_MIN));
 }
 
 /* As with maxmemory, each group gets an equal part of what is free. That part is renewed as often as the limits are, or
@@ -399,15 +455,15 @@ static void set_capacities(const struct node_memory *m)
 {
     const struct member_least *least = &m->least;
     const uint64_t maxmemory = node_config(m->node)->maxmemory, limit = least->bound.bytes + least->credit_bytes;
-    uint64_t before = 0, now = 0, awaited = 0, spillable = 0;
+    const uint64_t now = all_resident_bytes(m), awaited = all_awaited_bytes(m);
+    uint64_t before = 0, spillable = 0;
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         before += m->groups[i].resident_bytes;
-        now += is_measurable(node_group(m->node, i)) ? resident_bytes(m, i) : m->groups[i].resident_bytes;
-        awaited += m->groups[i].awaited_bytes;
         spillable += m->groups[i].spillable_bytes;
     }
-    const uint64_t part = saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups;
+    const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups,
+                                  saturating_sub(m->overcommit.resident_max, now));
     const uint64_t peak = saturating_sub(least->peak_free + before, now);
     const uint64_t disk = saturating_sub(least->bound.tier_bytes, spillable) / m->budget.n_groups;
     struct executor_capacity capacity = {.is_tiered = least->is_tiered,
@@ -444,7 +500,7 @@ static uint64_t clients_least(const struct node_memory *m)
     const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m));
     const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), CLIENTS_BYTES_MIN);
 
-    return m->account.fatal_bytes != 0 && !m->budget.counts_mappings ? min_u64(usual, safe) : usual;
+    return m->budget.counts_mappings ? usual : min_u64(usual, safe);
 }
 
 /* The memory for clients: the planned amount, less if the account is short. */
@@ -464,7 +520,7 @@ static uint64_t clients_left_beside_input(const struct node_memory *m)
     struct config *c = node_config(m->node);
 
     c->socket_lacking_bytes = 0;
-    if (stats.promised_bytes == 0 || m->account.fatal_bytes == 0) {
+    if (stats.promised_bytes == 0) {
         return UINT64_MAX;
     }
     const uint64_t input = stats.promised_bytes + stats.sockets * SOCKET_BYTES_MIN;
@@ -493,9 +549,9 @@ static void limit_clients(void *ctx)
     /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
     const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
     const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
-    c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
-    const uint64_t last = saturating_sub(m->budget.bytes - m->budget.bytes / 16, others);
-    c->maxmemory_clients_exempt = is_overruled(m) ? 0 : max_u64(last, c->maxmemory_clients_most);
+    c->maxmemory_clients_most = max_u64(fatal, c->maxmemory_clients_safe);
+    const uint64_t last = saturating_sub(m->account.fatal_bytes - m->account.fatal_bytes / 16, others);
+    c->maxmemory_clients_exempt = max_u64(last, c->maxmemory_clients_most);
     const uint64_t beside_input = clients_left_beside_input(m);
     c->maxmemory_clients_safe = min_u64(c->maxmemory_clients_safe, beside_input);
     c->maxmemory_clients_most = min_u64(c->maxmemory_clients_most, beside_input);
@@ -516,6 +572,7 @@ static void limit_clients(void *ctx)
 void node_memory_enforce(struct node_memory *m)
 {
     set_default(m);
+    measure_overcommit(m);
     limit_groups(m);
     limit_clients(m);
 }
@@ -608,7 +665,6 @@ static void note_claims(struct node_memory *m)
 void node_memory_start(struct node_memory *m)
 {
     node_buffers_start(m);
-    m->account.fatal_bytes = m->budget.bytes; /* entries may arrive before the first tick */
     m->account.measured = limit_clients;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
@@ -636,15 +692,16 @@ static unsigned find_groups_max(const struct node_memory *m)
     return 0;
 }
 
-/* A node with more data than it can hold still counts as having some memory free, so that keys can be deleted. */
+/* A node with more data than it can hold still counts as having some memory free, so that keys can be deleted. With
+ * overcommit, no write is refused for its worst case, only for the memory that is free when it arrives. */
 static void limit_traffic(struct node_memory *m)
 {
-    const bool is_hard = !is_overruled(m);
     const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
+    const uint64_t own_free = max_u64(saturating_sub(m->budget.bytes, node_memory_calm(m)), least);
 
-    m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, node_memory_calm(m)), least) : INT64_MAX,
-                  max_u64(m->least.peak_free, least), !m->least.lacks_swap);
+    m->account.fatal_bytes = m->budget.bytes + m->overcommit.extra_bytes;
+    traffic_limit(m->node, node_memory_is_overcommitted(m) ? INT64_MAX : own_free, max_u64(m->least.peak_free, least),
+                  !m->least.lacks_swap);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/node/limits/buffers.h"
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
+#include "cmd/lockstepd/node/limits/overcommit.h"
 #include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/util/account.h"
 
@@ -21,6 +22,7 @@ struct node_memory {
     struct member_memory members;
     struct tiering tiering;
     struct node_buffers buffers;
+    struct overcommit overcommit;
     /* private */
     struct node *node;
     struct replica_windows windows;
@@ -65,6 +67,8 @@ void node_memory_follow(struct node_memory *memory);
 void node_memory_tick(struct node_memory *memory, uint64_t now_ms);
 /* Call it every 100 ms or so: notices within a second if the memory that the process may use has changed. */
 void node_memory_resize(struct node_memory *memory, uint64_t now_ms);
+/* True if the operator has set maxmemory above what is safe (overcommit.h). */
+bool node_memory_is_overcommitted(const struct node_memory *memory);
 /* Returns what the process uses while it has no large work. */
 uint64_t node_memory_calm(const struct node_memory *memory);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */

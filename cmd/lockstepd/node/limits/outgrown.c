@@ -9,6 +9,8 @@
 /* With less than this left, a node warns. With less than the second, it lets its data grow no further. */
 #define WARNING_MARGIN_BYTES ((uint64_t)8 * 1024 * 1024)
 #define LAST_MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
+/* The margin of a node that has no better choice than to go on: a leader without a successor, or one that starts. */
+#define LEAST_MARGIN_BYTES ((uint64_t)1024 * 1024)
 /* A fetched snapshot must leave room for the log's tail, and for deletions, which take memory before they free any. */
 #define INSTALL_MARGIN_BYTES ((uint64_t)10 * 1024 * 1024)
 /* A learner stops earlier, since its data may grow as fast as a larger leader takes writes. */
@@ -25,7 +27,7 @@ static bool is_bound_learner(const struct node_memory *m)
     for (unsigned i = 0; i < node_groups(m->node) && !votes; i++) {
         votes = replica_is_voter(group_replica(node_group(m->node, i)));
     }
-    return !votes && m->account.fatal_bytes != 0;
+    return !votes && !node_memory_is_overcommitted(m);
 }
 
 /* Returns the size above which the data is more than this node allows as a voter, grace included. */
@@ -68,21 +70,21 @@ static void note(struct node_memory *m, bool is_outgrown)
     m->buffers.outgrown.is_outgrown = is_outgrown;
 }
 
-/* A node that is short of memory goes on while its data does not grow, since the entries may be deletions. If
- * `maxmemory` overrules the memory, no node may be able to apply a large entry. They try, since only an entry that has
- * ended them can be dropped. */
-bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes, bool is_in_memory)
+/* A node that is short of memory goes on while its data does not grow, since the entries may be deletions. With
+ * overcommit, no node may be able to apply a large entry. The last one tries, since only an entry that has ended it can
+ * be dropped. */
+bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes, bool is_in_memory, bool is_last)
 {
     struct outgrown *o = &m->buffers.outgrown;
     const uint64_t bytes = data_bytes(m);
 
-    entry_bytes = m->account.fatal_bytes != 0 ? entry_bytes : 0;
+    entry_bytes = is_last && node_memory_is_overcommitted(m) ? 0 : entry_bytes;
     if (bytes <= voter_bytes(m) ||
         (bytes <= o->fitting_bytes + UNMEASURED_BYTES && (is_in_memory || entry_bytes <= UNMEASURED_READ_BYTES))) {
         return true;
     }
     if ((is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) ||
-        is_killed_within(m, LAST_MARGIN_BYTES + entry_bytes)) {
+        is_killed_within(m, (is_last ? LEAST_MARGIN_BYTES : LAST_MARGIN_BYTES) + entry_bytes)) {
         note(m, true);
         return false;
     }
@@ -109,7 +111,7 @@ bool outgrown_can_load(void *ctx, bool is_start)
     const uint64_t margin = m->budget.counts_mappings ? 0 : min_u64(INSTALL_MARGIN_BYTES, m->budget.bytes / 10);
 
     if (is_start) {
-        return m->budget.counts_mappings || !is_killed_within(m, LAST_MARGIN_BYTES);
+        return m->budget.counts_mappings || !is_killed_within(m, LEAST_MARGIN_BYTES);
     }
     return (!is_bound_learner(m) || account_reserve_below(&m->account, 0, most)) &&
            !is_killed_within(m, max_u64(margin, LAST_MARGIN_BYTES));

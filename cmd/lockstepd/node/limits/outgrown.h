@@ -17,8 +17,9 @@ struct outgrown {
     uint64_t fitting_bytes; /* the size of the data when the memory last sufficed, or the least since */
 };
 
-/* False if the data has outgrown this node, and leaves no memory for an entry of this size. */
-bool outgrown_can_apply(struct node_memory *memory, uint64_t entry_bytes, bool is_in_memory);
+/* False if the data has outgrown this node, and leaves no memory for an entry of this size. `is_last` is true
+ * if no other voter can go on instead. */
+bool outgrown_can_apply(struct node_memory *memory, uint64_t entry_bytes, bool is_in_memory, bool is_last);
 /* These two implement the members of replica_windows. */
 bool outgrown_can_buffer(void *memory, uint64_t bytes);
 bool outgrown_can_load(void *memory, bool is_start);

@@ -1,0 +1,29 @@
+#include "cmd/lockstepd/node/limits/overcommit.h"
+
+#include "base/number.h"
+#include "cmd/lockstepd/node/limits/machine_memory.h"
+#include "cmd/lockstepd/node/limits/memory.h"
+
+/* The data leaves a sixteenth of the budget, but at least this, up to a quarter. That is well above the margin at which
+ * a follower of the same size would stop applying (outgrown.c). */
+#define MARGIN_BYTES ((uint64_t)16 * 1024 * 1024)
+/* The part of the margin that writes above the limit may take. */
+#define GRACE_PART 4u
+
+/* Buffers that will be freed keep the data from growing, but no key is evicted for them. */
+struct overcommit overcommit_measure(const struct node_memory *m, struct overcommit_data data, uint64_t safe_bytes)
+{
+    const uint64_t margin = max_u64(m->budget.bytes / 16, min_u64(MARGIN_BYTES, m->budget.bytes / 4));
+    const uint64_t used = m->account.measure(m->account.ctx);
+    const uint64_t left = min_u64(machine_memory_left(&m->budget, used, ""), INT64_MAX / 4);
+    const uint64_t lacking = saturating_sub(margin, left + m->account.used_bytes - node_memory_calm(m));
+    const uint64_t held = max_u64(m->held_bytes, saturating_sub(data.logical_bytes, data.awaited_bytes));
+    const uint64_t real = saturating_sub(held + saturating_sub(left, margin), lacking);
+    const uint64_t fits = memory_budget_fitting(real, data.logical_bytes, saturating_sub(held, data.logical_bytes));
+    const uint64_t most = max_u64(fits, safe_bytes), grace = margin / GRACE_PART;
+
+    return (struct overcommit){.logical_max = most,
+                               .grace_bytes = grace,
+                               .resident_max = data.resident_bytes + saturating_sub(most + grace, data.logical_bytes),
+                               .extra_bytes = saturating_sub(used + left, m->budget.bytes)};
+}
