@@ -88,7 +88,7 @@ struct replica_fsm_snapshots {
     /* Returns the bytes that entries have overwritten since view_begin, which are kept until they are emitted. After
      * each applied entry, call view_step until this is small. */
     size_t (*view_pending)(const void *cut);
-    /* Tells whether there is memory for all that the view keeps. Optional. */
+    /* Tells whether there is memory for all that the view keeps. Also called while an entry is paused. Optional. */
     enum replica_view_memory (*view_memory)(void *cut);
     void (*view_end)(void *cut);
     /* The size of the live dataset, in bytes. Optional. */

@@ -199,17 +199,19 @@ static void emit_pending(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* Lets entries wait for the snapshot, or gives it up. They don't wait for one that makes no progress. */
+/* Lets entries wait for the snapshot, or gives it up. They don't wait for one that makes no progress, and
+ * an entry that has begun can't wait. */
 static void bound_memory(struct replica *r)
 {
     struct replica_take *t = &r->take;
     const enum replica_view_memory memory = snapshot_emitter_memory(&t->emitter);
 
-    if (!t->hold.is_on || t->hold.bytes != t->emitter.bytes) {
+    if (!t->hold.is_on || t->hold.bytes != t->emitter.bytes || r->apply.busy) {
         t->hold = (struct take_hold){.bytes = t->emitter.bytes, .until_us = replica_now_us(r) + replica_timeout_us(r)};
     }
     t->hold.is_on = memory != REPLICA_VIEW_KEEPS_LITTLE && t->was_outrun;
-    if (t->hold.is_on ? replica_now_us(r) >= t->hold.until_us : memory == REPLICA_VIEW_KEEPS_TOO_MUCH) {
+    if ((memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) ||
+        (t->hold.is_on && replica_now_us(r) >= t->hold.until_us)) {
         fail_outrun(r);
     }
 }
@@ -359,6 +361,8 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
     }
     if (!r->apply.busy && t->state == TAKE_EMITTING) {
         emit_slice(r, now_us);
+    }
+    if (t->state == TAKE_EMITTING || t->hold.is_on) {
         bound_memory(r);
     }
     if (t->state == TAKE_WRITTEN && r->log.stored >= t->info.index) {

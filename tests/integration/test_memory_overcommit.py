@@ -133,14 +133,29 @@ def an_overcommitted_cache_takes_snapshots_while_its_keys_are_evicted() -> None:
             load.result()
 
 
+def expect_the_snapshot_to_give_way(command_of: Callable[[int], Command], changes_of: Callable[[int], list[Command]]) -> None:
+    """One transaction changes all data in place, so the snapshot would need a copy of it."""
+    with small_cluster(1, ["--snapshot-rate", "1mb", "--maxmemory", "80mb"]) as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        node = cluster.nodes[0]
+        n_keys = fill(node, command_of)
+        client.call("DEL", *range(n_keys * 19 // 20, n_keys))
+        changes = [change for key in range(n_keys * 19 // 20) for change in changes_of(key)]
+        client.pipeline([("MULTI",), *changes])
+        node.call("BGSAVE")
+        wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "1", what="the snapshot")
+        expect_equal(client.call("EXEC").count(0), len(changes), "the replies")
+        wait_log(node, "faster than it could be written")
+
+
 @test
 def a_transaction_that_changes_all_strings_ends_a_snapshot_and_not_the_node() -> None:
-    with small_cluster(1, ["--snapshot-rate", "1mb"]) as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
-        node = cluster.nodes[0]
-        n_keys = fill(node, strings) - 5
-        client.call("DEL", *range(n_keys, n_keys + 5))
-        client.call("BGSAVE")
-        wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "1", what="the snapshot")
-        client.pipeline([("MULTI",), *[("BITFIELD", key, "SET", "u8", 0, 1) for key in range(n_keys)]])
-        expect_equal(client.call("EXEC"), [[0]] * n_keys, "the replies")
-        wait_log(node, "faster than it could be written")
+    expect_the_snapshot_to_give_way(strings, lambda key: [("SETBIT", key, 0, 1)])
+
+
+@test
+def a_transaction_that_changes_all_hashes_ends_a_snapshot_and_not_the_node() -> None:
+    def hashes(key: int) -> Command:
+        return "HSET", key, *itertools.chain.from_iterable((field, VALUE[:200]) for field in range(2000))
+
+    every_third = [word for field in range(0, 2000, 3) for word in (field, "x")]
+    expect_the_snapshot_to_give_way(hashes, lambda key: [("HSET", key, *every_third)])

@@ -26,6 +26,7 @@ struct fsm_view {
     struct store_snapshot *snapshot;
     uint64_t revision;
     uint64_t overhead_bytes; /* the store's overhead when the snapshot began */
+    uint64_t own_bytes;      /* store_snapshot_bytes at that time */
     uint64_t side_bytes;     /* the most old strings that the store keeps: an entry that needs more ends the snapshot */
     uint64_t granted_bytes;  /* kept_bytes when the account last granted it */
 };
@@ -49,7 +50,7 @@ static uint64_t unasked_bytes(const struct fsm_snapshot *fsm)
     return max_u64(fsm->memory_bytes / KEPT_PART, KEPT_BYTES);
 }
 
-/* The account is asked only between entries, and a single one can replace more values than the memory holds. */
+/* The store enforces this bound itself, at each write. */
 static uint64_t side_bytes_max(const struct fsm_snapshot *fsm)
 {
     return min_u64(max_u64(account_free(fsm->account) / 2, 2 * unasked_bytes(fsm)), STORE_SNAPSHOT_SIDE_BYTES);
@@ -74,6 +75,7 @@ static void *view_begin(void *ctx, struct replica_view *cut)
     *cut = (struct replica_view){shown.revision, shown.time_ms, shown.digest};
     taken->revision = shown.revision;
     taken->overhead_bytes = overhead_bytes(fsm->store);
+    taken->own_bytes = store_snapshot_bytes(taken->snapshot);
     if (fsm->taking != NULL) {
         fsm->taking(fsm->ctx);
     }
@@ -85,7 +87,7 @@ static void *view_begin(void *ctx, struct replica_view *cut)
 static uint64_t kept_bytes(const struct fsm_view *taken)
 {
     return max_u64(saturating_sub(overhead_bytes(taken->fsm->store), taken->overhead_bytes),
-                   store_snapshot_bytes(taken->snapshot));
+                   saturating_sub(store_snapshot_bytes(taken->snapshot), taken->own_bytes));
 }
 
 static enum replica_view_memory view_memory(void *cut)
@@ -100,8 +102,9 @@ static enum replica_view_memory view_memory(void *cut)
         return REPLICA_VIEW_KEEPS_TOO_MUCH;
     }
     taken->granted_bytes = kept;
-    return store_snapshot_pending(taken->snapshot) > taken->side_bytes / 2 ? REPLICA_VIEW_KEEPS_MUCH
-                                                                           : REPLICA_VIEW_KEEPS_LITTLE;
+    const bool is_near = (2 * kept > unasked_bytes(fsm) && account_free(fsm->account) < 2 * left) ||
+                         2 * store_snapshot_pending(taken->snapshot) > taken->side_bytes;
+    return is_near ? REPLICA_VIEW_KEEPS_MUCH : REPLICA_VIEW_KEEPS_LITTLE;
 }
 
 static enum replica_view_state view_step(void *cut, size_t bytes_max,

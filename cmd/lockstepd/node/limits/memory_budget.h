@@ -31,7 +31,7 @@ struct memory_budget {
  *
  *   up to 70 %   data                                       memory_budget_data
  *   up to 75 %   ... with its overhead                      memory_budget_less_overhead
- *   above 77 %   ... holes and old values must give way     memory_budget_is_short
+ *   above 77 %   ... holes must give way                    memory_budget_is_short
  *   up to 80 %   ... with writes that may pass the limit    memory_budget_grace
  *   the rest     buffers, and a margin for applying         memory_budget_account */
 uint64_t memory_budget_data(const struct memory_budget *budget);

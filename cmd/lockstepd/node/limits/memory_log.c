@@ -11,7 +11,8 @@ static void log_own_limit(const struct node_memory *m, bool exceeds, unsigned lo
         node_log(
             m->node, 1,
             "maxmemory is %llu MB, but only %llu MB are safe: this process may use %llu MB of memory (%s), and needs "
-            "room beside its data. Above that it may run out of memory and stop",
+            "room beside its data. Large requests may be refused above that, and writes get -OOM before the memory "
+            "runs out",
             limit_mb, safe_mb, memory_mb, m->budget.from);
     } else {
         node_log(m->node, 2,
@@ -27,11 +28,10 @@ static void log_member_limit(const struct node_memory *m, bool exceeds, unsigned
     const unsigned long long id = m->least.bound.id;
 
     if (exceeds) {
-        node_log(
-            m->node, 1,
-            "maxmemory is %llu MB, but node %llu can only hold %llu MB safely. Above that it may run out of memory "
-            "and stop: lower maxmemory, or give node %llu more memory",
-            limit_mb, id, safe_mb, id);
+        node_log(m->node, 1,
+                 "maxmemory is %llu MB, but node %llu can only hold %llu MB safely. Above that it may stop applying "
+                 "the log: lower maxmemory, or give node %llu more memory",
+                 limit_mb, id, safe_mb, id);
     } else {
         node_log(m->node, 2,
                  "maxmemory is %llu MB, because node %llu may use less memory than the other nodes. Writes that add "
