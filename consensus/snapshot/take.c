@@ -35,6 +35,8 @@
 /* After an attempt that filled the disk, the pause is this many times as long as the attempt took, within these
  * bounds. */
 #define RETRY_FULL_TIMES 10u
+/* Entries wait for so long for a snapshot that makes no progress. */
+#define HOLD_US 5000000u
 /* Polling interval while the state machine is not ready (REPLICA_VIEW_WAITS). */
 #define WAIT_US 5000u
 
@@ -207,7 +209,7 @@ static void bound_memory(struct replica *r)
     const enum replica_view_memory memory = snapshot_emitter_memory(&t->emitter);
 
     if (!t->hold.is_on || t->hold.bytes != t->emitter.bytes || r->apply.busy) {
-        t->hold = (struct take_hold){.bytes = t->emitter.bytes, .until_us = replica_now_us(r) + replica_timeout_us(r)};
+        t->hold = (struct take_hold){.bytes = t->emitter.bytes, .until_us = replica_now_us(r) + HOLD_US};
     }
     t->hold.is_on = memory != REPLICA_VIEW_KEEPS_LITTLE && t->was_outrun;
     if ((memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) ||

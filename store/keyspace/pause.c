@@ -9,6 +9,8 @@
 /* The work that counts as one byte of log in store_replay_bytes. Several times what ordinary writes cause. */
 #define WORK_PER_LOG_BYTE 128u
 #define WORK_PER_NS 4u
+/* The nodes of deleted trees that an entry frees at each check for a pause: more than it can have allocated since. */
+#define DEAD_NODES 4096u
 
 struct dataset_totals pause_totals(const struct store *store)
 {
@@ -85,6 +87,10 @@ bool pause_ask(struct store *store)
     store->local.applied_work += store->running.applying ? store->local.work : 0;
     store->local.earlier_work += store->local.work;
     store->local.work = 0;
+    if (store->running.applying) { /* store_tidy can't run until the entry ends, which may need this memory */
+        (void)nodes_free_dead(&store->nodes, DEAD_NODES);
+        store_give_back(store);
+    }
     if (store->local.pause.ask == NULL) {
         return true;
     }

@@ -19,16 +19,15 @@ from test_memory_outgrown import need_killing_limits
 from test_memory_swap import warnings
 from test_spares import wait_log
 
-LIMIT_MIB = 128
 OVERCOMMIT = ["--maxmemory", "4gb"]
 VALUE = os.urandom(20000)
 
 
 @contextlib.contextmanager
 def small_cluster(size: int, flags: Sequence[str], ulimit: str | None = None,
-                  regions: Sequence[str] = ()) -> Iterator[Cluster]:
+                  regions: Sequence[str] = (), mib: int = 128) -> Iterator[Cluster]:
     need_killing_limits()
-    with memory_cgroups([LIMIT_MIB] * size) as wrapper:
+    with memory_cgroups([mib] * size) as wrapper:
         cluster = Cluster(size, flags=["--election-timeout-ms", "3000", *flags], regions=regions)
         with limited(cluster, wrapper if ulimit is None else f"ulimit {ulimit}; exec"):
             yield cluster
@@ -83,6 +82,37 @@ def a_maxmemory_above_the_memory_refuses_strings_before_the_nodes_end() -> None:
 def a_maxmemory_above_the_memory_refuses_sorted_sets_before_the_node_ends() -> None:
     with small_cluster(1, OVERCOMMIT) as cluster:
         expect_refusals_before_the_end(cluster, sorted_sets)
+
+
+@test
+def copies_that_share_their_memory_count_in_full() -> None:
+    """They don't share it after a snapshot is loaded."""
+    def copy(n: int) -> Command:
+        node.call("CONFIG", "SET", "maxmemory", 4096 * MIB + n)  # the node measures its memory anew
+        return "COPY", "source", n
+
+    with small_cluster(1, OVERCOMMIT) as cluster:
+        node = cluster.nodes[0]
+        node.call("HSET", "source", *itertools.chain.from_iterable((i, VALUE[:1000]) for i in range(2000)))
+        n_copies = fill(node, copy)
+        expect(n_copies < 64, "there are %d copies of 2 MB", n_copies)
+        node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        node.stop()
+        node.start()
+        expect_equal(cluster.leader().call("DBSIZE"), n_copies + 1, "the keys")
+
+
+@test
+def a_busy_cache_spares_a_small_group() -> None:
+    with small_cluster(1, [*OVERCOMMIT, "--maxmemory-policy", "allkeys-lru"], regions=["eu"]) as cluster:
+        run("group", "add", "a", "eu", "--addr", addr(cluster))
+        run("prefix", "give", "a:", "a", "--addr", addr(cluster))
+        idle = [f"a:{n}" for n in range(500)]
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            client.pipeline([("SET", key, VALUE) for key in idle])
+            for batch in range(300):
+                client.pipeline([("SET", f"{batch}.{n}", VALUE[:(4000, 20000)[batch // 50 % 2]]) for n in range(100)])
+            expect_equal(client.call("EXISTS", *idle), len(idle), "the keys of the small group")
 
 
 @test
@@ -159,3 +189,27 @@ def a_transaction_that_changes_all_hashes_ends_a_snapshot_and_not_the_node() -> 
 
     every_third = [word for field in range(0, 2000, 3) for word in (field, "x")]
     expect_the_snapshot_to_give_way(hashes, lambda key: [("HSET", key, *every_third)])
+
+
+def expect_refill(first: list[Command], second: list[Command], has_snapshot: bool) -> None:
+    """The first commands and the second each fill more than half of the memory."""
+    with (small_cluster(1, ["--snapshot-rate", "1mb", "--snapshot-log-size", "0"], mib=512) as cluster,
+          cluster.nodes[0].client(TIMEOUT_S) as client):
+        for command in first:
+            client.call(*command)
+        if has_snapshot:
+            client.call("BGSAVE")
+            wait_for(lambda: cluster.nodes[0].info("persistence")["rdb_bgsave_in_progress"] == "1", what="the snapshot")
+        client.call("DEL", "old")
+        client.pipeline([("MULTI",), *second])
+        expect_equal(len(client.call("EXEC")), len(second), "the replies")
+
+
+@test
+def a_long_write_gets_the_memory_of_a_snapshot_that_it_has_ended() -> None:
+    expect_refill([("SETRANGE", "old", 270 * MIB, "x")], [("SETRANGE", "new", 270 * MIB, "x")], has_snapshot=True)
+
+
+@test
+def a_long_write_gets_the_memory_of_a_deleted_list() -> None:
+    expect_refill([("RPUSH", "old", *[VALUE[:1000]] * 1000)] * 270, [strings(n) for n in range(940)], has_snapshot=False)

@@ -90,7 +90,7 @@ def several_leaders_take_the_largest_writes_under_a_ulimit() -> None:
     cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {320 * 1024}; exec")
     with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes, contextlib.ExitStack() as stack:
         for node in nodes:  # beside these clients an entry is swapped even if it meets no other
-            node.call("CONFIG", "SET", "maxmemory-clients", "100mb")
+            node.call("CONFIG", "SET", "maxmemory-clients", "200mb")
             while account(node, "limit") - account(node, "used") > 4 * VALUE_BYTES:
                 stack.enter_context(node.client()).pipeline([("MULTI",), ("SET", "queued", LARGEST[:4 * MIB])])
         set_largest_at_each_leader(nodes, 1)  # the holes that it leaves may lower a group's share below the value

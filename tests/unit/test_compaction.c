@@ -298,9 +298,9 @@ START_TEST(such_a_snapshot_leaves_a_sixteenth_of_the_memory_free)
 END_TEST
 
 /* The copies of small keys are not in the store's footprint. */
-START_TEST(one_entry_keeps_at_most_half_of_the_free_memory_in_strings)
+START_TEST(one_entry_keeps_at_most_the_free_memory_in_strings)
 {
-    uint64_t used = 100 * MIB;
+    uint64_t used = 108 * MIB;
     struct account account = {.measure = measure_cb, .trim = trim_cb, .ctx = &used};
     struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .memory_bytes = 128 * MIB, .account = &account};
     const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
@@ -317,8 +317,8 @@ START_TEST(one_entry_keeps_at_most_half_of_the_free_memory_in_strings)
     for (unsigned i = 0; i < 6000; i++) {
         (void)snprintf(key, sizeof key, "%u", i);
         set_filled(fsm.store, key, 2048, 2);
-        if (i == 2000 || i == 3000) {
-            ck_assert_int_eq(table.view_memory(cut), i == 2000 ? REPLICA_VIEW_KEEPS_LITTLE : REPLICA_VIEW_KEEPS_MUCH);
+        if (i == 100 || i == 3000) {
+            ck_assert_int_eq(table.view_memory(cut), i == 100 ? REPLICA_VIEW_KEEPS_LITTLE : REPLICA_VIEW_KEEPS_MUCH);
         }
     }
     ck_assert_int_eq(table.view_step(cut, 1000, bytes_add, &stream), REPLICA_VIEW_OVERFLOW);
@@ -385,7 +385,7 @@ int main(void)
                         sizeof changes / sizeof *changes);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
-    tcase_add_test(tests, one_entry_keeps_at_most_half_of_the_free_memory_in_strings);
+    tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);
     tcase_add_test(tests, copies_of_trees_hurry_a_snapshot_before_it_overflows);
     tcase_add_test(tests, displaced_content_leaves_revision_and_time);
     return suite_run(suite);

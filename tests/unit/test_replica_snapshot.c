@@ -390,7 +390,9 @@ START_TEST(entries_do_not_wait_for_a_snapshot_without_progress)
     struct asked asked;
 
     begin_retry(&asked);
-    turns(3000);
+    turns(4000);
+    ck_assert_uint_eq(toy.revision, 2);
+    turns(2000);
     ck_assert_uint_eq(look().snapshots_failed, 2);
     ck_assert_uint_eq(toy.revision, 3);
 }

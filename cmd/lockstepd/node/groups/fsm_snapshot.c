@@ -53,7 +53,9 @@ static uint64_t unasked_bytes(const struct fsm_snapshot *fsm)
 /* The store enforces this bound itself, at each write. */
 static uint64_t side_bytes_max(const struct fsm_snapshot *fsm)
 {
-    return min_u64(max_u64(account_free(fsm->account) / 2, 2 * unasked_bytes(fsm)), STORE_SNAPSHOT_SIDE_BYTES);
+    const uint64_t least = unasked_bytes(fsm);
+
+    return min_u64(max_u64(saturating_sub(account_free(fsm->account), least), 2 * least), STORE_SNAPSHOT_SIDE_BYTES);
 }
 
 static void *view_begin(void *ctx, struct replica_view *cut)
@@ -96,12 +98,13 @@ static enum replica_view_memory view_memory(void *cut)
     const struct fsm_snapshot *fsm = taken->fsm;
     const uint64_t kept = kept_bytes(taken), left = min_u64(kept, fsm->memory_bytes / LEFT_PART);
 
-    /* Growth may be data that has only changed hands. A refusal has measured, and so the second request tells. */
-    if (kept > unasked_bytes(fsm) && !account_grants(fsm->account, left, saturating_sub(kept, taken->granted_bytes)) &&
-        !account_grants(fsm->account, left, 0)) {
+    /* Growth may be data that has only changed hands, or pages that are not touched yet. A refusal has measured, so the
+     * second request tells how things stand. It is repeated at each call. */
+    if (kept <= unasked_bytes(fsm) || account_grants(fsm->account, left, saturating_sub(kept, taken->granted_bytes))) {
+        taken->granted_bytes = kept;
+    } else if (!account_grants(fsm->account, left, 0)) {
         return REPLICA_VIEW_KEEPS_TOO_MUCH;
     }
-    taken->granted_bytes = kept;
     const bool is_near = (2 * kept > unasked_bytes(fsm) && account_free(fsm->account) < 2 * left) ||
                          2 * store_snapshot_pending(taken->snapshot) > taken->side_bytes;
     return is_near ? REPLICA_VIEW_KEEPS_MUCH : REPLICA_VIEW_KEEPS_LITTLE;

@@ -30,6 +30,8 @@
 #define BURST_FREE_PART 4u
 #define BURST_BYTES_MIN ((uint64_t)256 * 1024)
 #define CREDIT_TOLERANCE_PART 64u
+/* With overcommit, a group that keeps its size needs this much for the node's own entries. */
+#define IDLE_GROUP_BYTES ((uint64_t)64 * 1024)
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
 /* The stacks at the start differ by less than this from one start or node to another. */
@@ -168,6 +170,42 @@ static bool is_measurable(struct group *group)
     return !replica_lacks_dataset(group_replica(group));
 }
 
+static void measure(struct node_memory *m, unsigned i)
+{
+    struct group *group = node_group(m->node, i);
+    struct group_memory *g = &m->groups[i];
+    struct store_footprint footprint;
+
+    g->is_known = group_is_retired(group) || (group_is_current(group) && is_measurable(group));
+    if (!is_measurable(group)) {
+        return;
+    }
+    store_footprint(group_store(group), &footprint);
+    const uint64_t resident =
+        saturating_sub(store_charged_memory(group_store(group)), store_cold_memory(group_store(group)));
+    g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
+    const uint64_t used = resident + footprint.overhead_bytes + footprint.spare_bytes;
+    g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
+    if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
+        g->overhead_bytes = footprint.overhead_bytes;
+    }
+    g->used_bytes = resident + g->overhead_bytes + footprint.spare_bytes;
+}
+
+/* Measures the real memory of all groups. Returns the sum of their used_bytes. */
+static uint64_t measure_groups(struct node_memory *m)
+{
+    uint64_t used_bytes = 0;
+
+    m->held_bytes = 0;
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        measure(m, i);
+        m->held_bytes += m->groups[i].held_bytes;
+        used_bytes += m->groups[i].used_bytes;
+    }
+    return used_bytes;
+}
+
 /* What a group of `bytes` has above its limit, as far as a burst explains that, and eviction will free it. */
 static uint64_t lag_bytes(const struct node_memory *m, unsigned i, uint64_t bytes)
 {
@@ -207,16 +245,6 @@ static uint64_t all_resident_bytes(const struct node_memory *m)
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         bytes += is_measurable(node_group(m->node, i)) ? resident_bytes(m, i) : m->groups[i].resident_bytes;
-    }
-    return bytes;
-}
-
-static uint64_t all_awaited_bytes(const struct node_memory *m)
-{
-    uint64_t bytes = 0;
-
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        bytes += m->groups[i].awaited_bytes;
     }
     return bytes;
 }
@@ -338,18 +366,25 @@ static void measure_overcommit(struct node_memory *m)
         return;
     }
     const struct usage u = usage_of(m);
-    const struct overcommit_data data = {u.logical_bytes, all_awaited_bytes(m), all_resident_bytes(m)};
+    struct overcommit_data data = {u.logical_bytes, all_resident_bytes(m), 0};
 
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        data.cold_bytes += store_cold_memory(group_store(node_group(m->node, i)));
+    }
+    (void)measure_groups(m);
     m->overcommit = overcommit_measure(m, data, min_u64(node_config(m->node)->maxmemory_default, mappable_data(m, &u)));
 }
 
-/* Returns the most that group `i` can hold, whatever its limit. With overcommit it may take all that is free. */
+/* Returns the most that group `i` can hold, whatever its limit. With overcommit it may take all that is free, and
+ * only groups above an equal share of the default limit make up for what is lacking. */
 static uint64_t group_most(const struct node_memory *m, const struct usage *u, unsigned i)
 {
     const uint64_t own = m->groups[i].logical_bytes;
 
     if (node_memory_is_overcommitted(m)) {
-        return max_u64(memory_budget_fitting(m->overcommit.logical_max, own, u->logical_bytes - own), 1);
+        const uint64_t share = node_config(m->node)->maxmemory_default / node_groups(m->node);
+        const uint64_t kept = min_u64(min_u64(own + IDLE_GROUP_BYTES, m->groups[i].limit_bytes), share);
+        return max_u64(memory_budget_fitting(m->overcommit.logical_max, own, u->logical_bytes - own), max_u64(kept, 1));
     }
     return m->budget.counts_mappings
                ? memory_budget_group(mappable_data(m, u), node_groups(m->node), own, u->logical_bytes)
@@ -455,11 +490,12 @@ static void set_capacities(const struct node_memory *m)
 {
     const struct member_least *least = &m->least;
     const uint64_t maxmemory = node_config(m->node)->maxmemory, limit = least->bound.bytes + least->credit_bytes;
-    const uint64_t now = all_resident_bytes(m), awaited = all_awaited_bytes(m);
-    uint64_t before = 0, spillable = 0;
+    const uint64_t now = all_resident_bytes(m);
+    uint64_t before = 0, awaited = 0, spillable = 0;
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         before += m->groups[i].resident_bytes;
+        awaited += m->groups[i].awaited_bytes;
         spillable += m->groups[i].spillable_bytes;
     }
     const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups,
@@ -611,6 +647,18 @@ static bool credit_is_stale(struct node_memory *m)
     return is_stale;
 }
 
+/* True if the data has changed much since overcommit was measured. A write that was running then has counted twice, and
+ * deleted data may leave holes. */
+static bool overcommit_is_stale(struct node_memory *m)
+{
+    if (!node_memory_is_overcommitted(m)) {
+        return false;
+    }
+    const uint64_t now = usage_of(m).logical_bytes, known = m->overcommit.logical_bytes;
+
+    return max_u64(now, known) - min_u64(now, known) > m->overcommit.grace_bytes;
+}
+
 void node_memory_iteration_end(struct node_memory *m)
 {
     account_reclaim(&m->account);
@@ -620,32 +668,13 @@ void node_memory_iteration_end(struct node_memory *m)
     } else if (credit_is_stale(m)) {
         node_memory_follow(m);
         node_memory_enforce(m);
+    } else if (overcommit_is_stale(m)) {
+        node_memory_enforce(m);
+        node_memory_follow(m);
     } else if (m->budget.n_groups > 1) {
         limit_groups(m);
         set_capacities(m);
     }
-}
-
-static void measure(struct node_memory *m, unsigned i)
-{
-    struct group *group = node_group(m->node, i);
-    struct group_memory *g = &m->groups[i];
-    struct store_footprint footprint;
-
-    g->is_known = group_is_retired(group) || (group_is_current(group) && is_measurable(group));
-    if (!is_measurable(group)) {
-        return;
-    }
-    store_footprint(group_store(group), &footprint);
-    const uint64_t resident =
-        saturating_sub(store_charged_memory(group_store(group)), store_cold_memory(group_store(group)));
-    g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
-    const uint64_t used = resident + footprint.overhead_bytes + footprint.spare_bytes;
-    g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
-    if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
-        g->overhead_bytes = footprint.overhead_bytes;
-    }
-    g->used_bytes = resident + g->overhead_bytes + footprint.spare_bytes;
 }
 
 /* Remember each group's limit while the group is reachable. After a start, wait until all groups have loaded. */
@@ -706,14 +735,8 @@ static void limit_traffic(struct node_memory *m)
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 {
-    uint64_t used_bytes = 0;
+    const uint64_t used_bytes = measure_groups(m);
 
-    m->held_bytes = 0;
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        measure(m, i);
-        m->held_bytes += m->groups[i].held_bytes;
-        used_bytes += m->groups[i].used_bytes;
-    }
     tiering_tick(&m->tiering, m->node, m->members.own.bytes * m->budget.n_groups, used_bytes);
     m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;

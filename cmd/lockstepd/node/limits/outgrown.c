@@ -78,13 +78,17 @@ bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes, bool is_in_
     struct outgrown *o = &m->buffers.outgrown;
     const uint64_t bytes = data_bytes(m);
 
+    o->step_bytes = max_u64(o->step_bytes, o->last_bytes != 0 ? saturating_sub(bytes, o->last_bytes) : 0);
+    o->last_bytes = bytes;
+    const uint64_t margin =
+        is_last ? min_u64(LEAST_MARGIN_BYTES + o->step_bytes, LAST_MARGIN_BYTES) : LAST_MARGIN_BYTES;
     entry_bytes = is_last && node_memory_is_overcommitted(m) ? 0 : entry_bytes;
     if (bytes <= voter_bytes(m) ||
         (bytes <= o->fitting_bytes + UNMEASURED_BYTES && (is_in_memory || entry_bytes <= UNMEASURED_READ_BYTES))) {
         return true;
     }
     if ((is_bound_learner(m) && !account_reserve_below(&m->account, 0, ceiling(m))) ||
-        is_killed_within(m, (is_last ? LEAST_MARGIN_BYTES : LAST_MARGIN_BYTES) + entry_bytes)) {
+        is_killed_within(m, margin + entry_bytes)) {
         note(m, true);
         return false;
     }

@@ -15,6 +15,8 @@ struct outgrown {
     bool is_outgrown; /* this node is too small for the data */
     /* private */
     uint64_t fitting_bytes; /* the size of the data when the memory last sufficed, or the least since */
+    uint64_t last_bytes;    /* its size before the last entry that was checked */
+    uint64_t step_bytes;    /* the most by which it has grown from one such entry to the next */
 };
 
 /* False if the data has outgrown this node, and leaves no memory for an entry of this size. `is_last` is true

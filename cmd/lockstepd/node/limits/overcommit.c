@@ -17,12 +17,15 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
     const uint64_t used = m->account.measure(m->account.ctx);
     const uint64_t left = min_u64(machine_memory_left(&m->budget, used, ""), INT64_MAX / 4);
     const uint64_t lacking = saturating_sub(margin, left + m->account.used_bytes - node_memory_calm(m));
-    const uint64_t held = max_u64(m->held_bytes, saturating_sub(data.logical_bytes, data.awaited_bytes));
+    const uint64_t held = m->held_bytes + data.cold_bytes;
     const uint64_t real = saturating_sub(held + saturating_sub(left, margin), lacking);
-    const uint64_t fits = memory_budget_fitting(real, data.logical_bytes, saturating_sub(held, data.logical_bytes));
+    /* Copies of a collection share their memory only until they change, or until a snapshot is loaded. */
+    const uint64_t overhead = saturating_sub(max_u64(held, data.resident_bytes), data.logical_bytes);
+    const uint64_t fits = memory_budget_fitting(real, data.logical_bytes, overhead);
     const uint64_t most = max_u64(fits, safe_bytes), grace = margin / GRACE_PART;
 
-    return (struct overcommit){.logical_max = most,
+    return (struct overcommit){.logical_bytes = data.logical_bytes,
+                               .logical_max = most,
                                .grace_bytes = grace,
                                .resident_max = data.resident_bytes + saturating_sub(most + grace, data.logical_bytes),
                                .extra_bytes = saturating_sub(used + left, m->budget.bytes)};

@@ -10,17 +10,18 @@ struct node_memory;
 
 /* The sums over all groups. */
 struct overcommit_data {
-    uint64_t logical_bytes;  /* store_memory, with `awaited_bytes` */
-    uint64_t awaited_bytes;  /* what was evicted for a write that still waits */
+    uint64_t logical_bytes;  /* store_memory */
     uint64_t resident_bytes; /* store_resident_memory */
+    uint64_t cold_bytes;     /* the part of logical_bytes that this node has spilled */
 };
 
 /* node_memory embeds this struct. Public, read only. */
 struct overcommit {
-    uint64_t logical_max;  /* the limit for all groups together */
-    uint64_t grace_bytes;  /* by how much they may pass it */
-    uint64_t resident_max; /* the most store_resident_memory of all groups, with the grace */
-    uint64_t extra_bytes;  /* what the system can give beyond the budget */
+    uint64_t logical_bytes; /* the size of the data at the measurement */
+    uint64_t logical_max;   /* the limit for all groups together */
+    uint64_t grace_bytes;   /* by how much they may pass it */
+    uint64_t resident_max;  /* the most store_resident_memory of all groups, with the grace */
+    uint64_t extra_bytes;   /* what the system can give beyond the budget */
 };
 
 #define OVERCOMMIT_NONE ((struct overcommit){.logical_max = INT64_MAX, .resident_max = INT64_MAX})
