@@ -138,15 +138,20 @@ static void read_mapped(const struct memory_budget *budget, uint64_t bytes[2])
 
 uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
 {
+    const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     uint64_t mapped[2];
     struct usage u;
 
+    /* The stacks of coroutines count against ulimit -v, which may be hardly higher than ulimit -d. */
+    if (budget->counts_mappings && budget->rlimit_is_data && budget->address_bytes != 0 && read_usage(&u)) {
+        return saturating_sub(u.data * page, budget->rlimit_used);
+    }
     read_mapped(budget, mapped);
     if (mapped[0] != 0) {
         return saturating_sub(mapped[0], budget->rlimit_used);
     }
     if (!budget->counts_mappings && read_usage(&u)) {
-        return (u.resident - u.of_files) * (uint64_t)sysconf(_SC_PAGESIZE);
+        return (u.resident - u.of_files) * page;
     }
     const struct mallinfo2 heap = mallinfo2();
     return data_bytes + heap.uordblks + heap.hblkhd;
@@ -167,7 +172,9 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     char path[CGROUP_PATH_BYTES];
 
     if (budget->counts_mappings) {
-        return saturating_sub(budget->bytes, used_bytes);
+        uint64_t mapped[2];
+        read_mapped(budget, mapped);
+        return saturating_sub(budget->bytes + budget->rlimit_used, mapped[0]);
     }
     (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
     read_sizes(path, names, system);
