@@ -163,9 +163,11 @@ def an_overcommitted_cache_takes_snapshots_while_its_keys_are_evicted() -> None:
             load.result()
 
 
-def expect_the_snapshot_to_give_way(command_of: Callable[[int], Command], changes_of: Callable[[int], list[Command]]) -> None:
+def expect_the_snapshot_to_give_way(command_of: Callable[[int], Command],
+                                    changes_of: Callable[[int], list[Command]]) -> None:
     """One transaction changes all data in place, so the snapshot would need a copy of it."""
-    with small_cluster(1, ["--snapshot-rate", "1mb", "--maxmemory", "80mb"]) as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+    with (small_cluster(1, ["--snapshot-rate", "1mb", "--maxmemory", "80mb"]) as cluster,
+          cluster.nodes[0].client(TIMEOUT_S) as client):
         node = cluster.nodes[0]
         n_keys = fill(node, command_of)
         client.call("DEL", *range(n_keys * 19 // 20, n_keys))
