@@ -150,12 +150,10 @@ static struct child page_split(struct nodes *nodes, struct page *page, unsigned 
 /* Copy-on-write: replaces a shared inner node by a private copy. The pages below then have two owners. */
 static struct node *inner_own(struct nodes *nodes, struct node *shared)
 {
-    struct node *own = node_inner_unshare(nodes, shared);
-    for (unsigned i = 0; i < own->n; i++) {
+    for (unsigned i = 0; i < shared->n; i++) {
         node_children(shared)[i].mark = 0;
-        node_children(own)[i].mark = 0;
     }
-    return own;
+    return node_inner_unshare(nodes, shared);
 }
 
 static void page_own(struct nodes *nodes, struct child *link)

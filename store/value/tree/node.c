@@ -121,7 +121,7 @@ struct node *node_inner_unshare(struct nodes *nodes, struct node *node)
     for (unsigned i = 0; i < node->n; i++) {
         node_children(copy)[i].node->owners++;
     }
-    node->owners--;
+    node_drop(nodes, node); /* the allocation may have freed its other owner */
     return copy;
 }
 
