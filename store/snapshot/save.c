@@ -48,9 +48,8 @@ struct store_snapshot {
     size_t open_at; /* bytes emitted of its name and value; for a collection, of the name or the current run */
     XXH3_state_t *open_hash;
     uint64_t open_sum; /* the sum of the chunks so far, if the key is a chunked string */
-    /* If it is a large collection: the run that is being emitted, how many elements were before, and their sum. */
+    /* If it is a large collection: how many elements were before the run that is being emitted, and their sum. */
     bool in_runs;
-    struct cursor run;
     uint64_t run_begin, run_sum;
     /* The state of the running store_snapshot_step. */
     int64_t budget;
@@ -344,7 +343,6 @@ static void large_begin(struct store_snapshot *snapshot, struct view_large *larg
     snapshot->open = large;
     snapshot->open_at = 0;
     snapshot->open_sum = 0;
-    snapshot->in_runs = false;
     XXH_errorcode rc = XXH3_64bits_reset(snapshot->open_hash);
     assert(rc == XXH_OK);
     (void)rc;
@@ -355,6 +353,7 @@ static void large_end(struct store_snapshot *snapshot, uint64_t digest)
     view_count(&snapshot->cut, snapshot->open->database, digest);
     view_drop(&snapshot->cut, snapshot->open);
     snapshot->open = NULL;
+    snapshot->in_runs = false;
 }
 
 /* Emits as many of the open key's `left` bytes as the budget allows, as one chunk. Returns how many. */
@@ -441,39 +440,44 @@ static void large_chunk_emit(struct store_snapshot *snapshot)
     }
 }
 
+/* Emits the name and the count of the open large collection. */
+static void tree_begin_emit(struct store_snapshot *snapshot)
+{
+    struct key_view view;
+    uint8_t count[8];
+    key_view(snapshot->open->key, &view);
+    if (snapshot->open_at < view.name_len) {
+        (void)emit_next_chunk(snapshot, view.name + snapshot->open_at, view.name_len - snapshot->open_at);
+        return;
+    }
+    entry_store64(count, view_open_tree(&snapshot->cut, snapshot->open));
+    (void)emit_next_chunk(snapshot, count, sizeof count);
+    snapshot->in_runs = true;
+    snapshot->open_at = 0;
+    snapshot->run_begin = 0;
+    snapshot->run_sum = 0;
+}
+
 /* Emit elements of the open large collection's current run. */
 static void run_emit(struct store_snapshot *snapshot)
 {
     const struct key *key = snapshot->open->key;
-    const struct tree *tree = &snapshot->open->tree->tree;
-    struct cursor *run = &snapshot->run;
-    struct key_view view;
-    key_view(key, &view);
-    if (!snapshot->in_runs && snapshot->open_at < view.name_len) {
-        (void)emit_next_chunk(snapshot, view.name + snapshot->open_at, view.name_len - snapshot->open_at);
-        return;
-    }
-    if (!snapshot->in_runs) {
-        uint8_t count[8];
-        entry_store64(count, tree->count);
-        (void)emit_next_chunk(snapshot, count, sizeof count);
-        (void)tree_at(tree, 0, run);
-        snapshot->in_runs = true;
-        snapshot->open_at = 0;
-        snapshot->run_begin = 0;
-        snapshot->run_sum = 0;
-        return;
-    }
-    (void)emit_next_chunk(snapshot, run->run + snapshot->open_at, run->run_bytes - snapshot->open_at);
-    if (snapshot->open_at < run->run_bytes) {
-        return;
-    }
-    snapshot->run_sum = value_sum_add(value_type_of(key_type(key)), snapshot->run_sum, snapshot->run_begin, run);
-    snapshot->run_begin += run->run_n;
-    snapshot->open_at = 0;
-    if (!cursor_next_run(run)) {
+    struct nodes *nodes = view_nodes(&snapshot->cut);
+    const struct node *leaf = drain_leaf(&snapshot->cut.drain, nodes);
+    struct cursor run;
+    if (leaf == NULL) {
         large_end(snapshot, digest_key_summed(key, snapshot->run_sum));
+        return;
     }
+    (void)emit_next_chunk(snapshot, node_elements(leaf) + snapshot->open_at, leaf->bytes - snapshot->open_at);
+    if (snapshot->open_at < leaf->bytes) {
+        return;
+    }
+    (void)run_at(&run, node_elements(leaf), leaf->bytes, leaf->n, 0);
+    snapshot->run_sum = value_sum_add(value_type_of(key_type(key)), snapshot->run_sum, snapshot->run_begin, &run);
+    snapshot->run_begin += leaf->n;
+    snapshot->open_at = 0;
+    drain_pop(&snapshot->cut.drain, nodes);
 }
 
 /* As run_emit, for a cold collection, whose tree need not be built. */
@@ -606,8 +610,10 @@ static void emit_next(struct store_snapshot *snapshot)
         tables_emit(snapshot);
     } else if (cut->chunks != NULL) {
         chunk_emit(snapshot);
-    } else if (snapshot->open != NULL && snapshot->open->tree != NULL) {
+    } else if (snapshot->in_runs) {
         run_emit(snapshot);
+    } else if (snapshot->open != NULL && snapshot->open->tree != NULL) {
+        tree_begin_emit(snapshot);
     } else if (snapshot->open != NULL && snapshot->open->n_flat > 0) {
         flat_emit(snapshot);
     } else if (snapshot->open != NULL) {

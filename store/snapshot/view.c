@@ -10,6 +10,7 @@
 #include "store/snapshot/shared_string.h"
 #include "store/tier/fetch.h"
 #include "store/tier/hooks.h"
+#include "store/value/tree/memo.h"
 #include "store/value/value.h"
 
 static_assert(sizeof(struct view_chunk) == VIEW_CHUNK_BYTES, "a chunk is what it is counted as");
@@ -46,11 +47,23 @@ static struct key *block_of(const struct view_large *large)
     return large->string != NULL ? large->string->block : large->key;
 }
 
-static void large_free(struct snapshot_view *cut, struct view_large *large)
+struct nodes *view_nodes(const struct snapshot_view *cut)
+{
+    return cut->detached ? NULL : &cut->store->nodes;
+}
+
+static void tree_drop(const struct snapshot_view *cut, struct view_large *large)
 {
     if (large->tree != NULL && !cut->detached) {
         large_drop(&cut->store->nodes, large->tree);
-    } else if (large->tree == NULL && large->owned) {
+    }
+    large->tree = NULL;
+}
+
+static void large_free(struct snapshot_view *cut, struct view_large *large)
+{
+    tree_drop(cut, large);
+    if (large->owned) {
         struct key_view view;
         key_view(block_of(large), &view);
         memory_release(cut->memory, MEMORY_KEY, block_of(large), view.bytes);
@@ -72,6 +85,7 @@ static void large_list_free(struct snapshot_view *cut, struct view_large *large)
 
 void view_fini(struct snapshot_view *cut)
 {
+    drain_fini(&cut->drain, view_nodes(cut));
     large_list_free(cut, cut->saved);
     large_list_free(cut, cut->walked);
     read_ahead_clear(&cut->cold, cut->store);
@@ -222,7 +236,6 @@ static struct view_large *copy_new(const struct key *key, unsigned database)
 static struct view_large *tree_new(const struct key *key, unsigned database)
 {
     struct view_large *large = copy_new(key, database);
-    large->owned = true;
     large->tree = key_large(key);
     assert(large->tree != NULL);
     large->tree->owners++;
@@ -462,6 +475,16 @@ void view_remember_copy(struct snapshot_view *cut, struct tier_fetch *fetch, uns
 struct view_large *view_next_large(const struct snapshot_view *cut)
 {
     return cut->saved != NULL ? cut->saved : cut->walked;
+}
+
+uint64_t view_open_tree(struct snapshot_view *cut, struct view_large *large)
+{
+    const uint64_t count = large->tree->tree.count;
+
+    memo_forget(large->tree->memo); /* its leaves stay shared, although the value may have one owner again */
+    drain_begin(&cut->drain, large->tree->tree.root);
+    tree_drop(cut, large);
+    return count;
 }
 
 void view_drop(struct snapshot_view *cut, struct view_large *large)

@@ -11,7 +11,7 @@
  *   emitted later, and continues.
  * - A huge string changes in place, and only the overwritten pages are copied (shared_string.h).
  * - Large collections are trees. The view becomes a further owner of the tree, which later writes then copy where they
- *   change it (store/value/tree/node.h).
+ *   change it (store/value/tree/node.h). It gives up each part as it emits it.
  * - Cold values stay in the scratch file. Writes and the walk both queue their stubs (store/tier/read_ahead.h).
  * - FLUSHALL hands the whole table and its memory to the view.
  *
@@ -24,6 +24,7 @@
 #include "store/keyspace/databases/database.h"
 #include "store/keyspace/memory.h"
 #include "store/tier/read_ahead.h"
+#include "store/value/tree/drain.h"
 
 #define VIEW_CHUNK_BYTES ((size_t)64 * 1024)
 
@@ -40,7 +41,7 @@ struct view_large {
     size_t bytes;
     unsigned database;            /* the database's number when the snapshot began */
     bool owned;                   /* no longer part of the keyspace */
-    struct large *tree;           /* a collection's tree, co-owned by the view; `key` is a copy after this struct */
+    struct large *tree;           /* co-owned until view_open_tree; `key` is then a copy after this struct */
     uint64_t n_flat, flat_sum;    /* the number and the sum of the elements, if `key` is a collection's flat form */
     struct shared_string *string; /* set by view_share; `key` is then the string's head */
 };
@@ -61,6 +62,7 @@ struct snapshot_view {
     struct view_chunk *spare;
     struct view_large *saved, *saved_last; /* queued by writes; the view owns them */
     struct view_large *walked;             /* queued by the walk or view_share; owned after a write replaces them */
+    struct drain drain;                    /* the rest of the collection that is being emitted */
     struct read_ahead cold;
     struct view_excluded **excluded; /* a hash table by revision; NULL if no key is excluded */
     size_t n_excluded, n_excluded_buckets;
@@ -112,6 +114,10 @@ void view_count(struct snapshot_view *cut, unsigned database, uint64_t digest);
 /* Returns the next large block to be emitted, or NULL if there is none. It stays in its list until view_drop. */
 struct view_large *view_next_large(const struct snapshot_view *cut);
 void view_drop(struct snapshot_view *cut, struct view_large *large);
+/* Moves the elements of a large collection to `drain`, and gives up its indexes. Returns the number of elements. */
+uint64_t view_open_tree(struct snapshot_view *cut, struct view_large *large);
+/* Returns the `nodes` for the functions of `drain`. */
+struct nodes *view_nodes(const struct snapshot_view *cut);
 /* Drops the first chunk, after it has been emitted. */
 void view_drop_chunk(struct snapshot_view *cut);
 
