@@ -182,6 +182,20 @@ static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
     }
 }
 
+bool replica_handover_for_snapshot(struct replica *r)
+{
+    if (!replica_is_leader(r) || r->config.keeps_leading) {
+        return false;
+    }
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        if (is_fit(r, peer) && peer->heartbeat_ack.applied > r->apply.index && !peer->schedule.claim.writes) {
+            return replica_transfer_away(r, peer->id, HANDOVER_SLOW,
+                                         "writes waited for its snapshot, for lack of memory or of a faster disk");
+        }
+    }
+    return false;
+}
+
 /* A leader without a working majority can't hand over, since its last entries don't commit. And its heartbeats keep the
  * others from voting. So it steps down if another voter has such a majority. If none has, it stays, and serves reads.
  */

@@ -130,6 +130,14 @@ static bool is_due(const struct snapshot_need *need)
     return snapshot_step(need, SNAPSHOT_PERMIT_OTHER) != SNAPSHOT_NOT_DUE;
 }
 
+bool replica_schedule_is_overdue(const struct replica *r, uint64_t now_us)
+{
+    struct snapshot_need need = need_of(r, now_us);
+
+    need.asked = false;
+    return snapshot_step(&need, SNAPSHOT_PERMIT_OTHER) == SNAPSHOT_OVERDUE;
+}
+
 static bool is_waiting(const struct replica *r)
 {
     const struct snapshot_need need = need_of(r, replica_now_us(r));

@@ -45,6 +45,8 @@ void replica_schedule_taken(struct replica *r);
 void replica_schedule_loaded(struct replica *r);
 /* True if a new snapshot would be clearly smaller than the newest. */
 bool replica_schedule_would_shrink(const struct replica *r);
+/* True if the log or the last snapshot's age has reached SNAPSHOT_OVERDUE_TIMES its threshold. */
+bool replica_schedule_is_overdue(const struct replica *r, uint64_t now_us);
 /* True if a snapshot should begin now. Call it once per loop iteration. */
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us);
 void replica_schedule_info(const struct replica *r, struct replica_info *info);

@@ -12,8 +12,12 @@
  *
  * Old values that entries replace are kept in memory until they are emitted, within a limit. The slices follow the
  * configured rate and the disk. To stay below the limit, each applied entry also emits until few old values are left,
- * if the writer accepts more. After the limit was passed, the next attempts follow the disk alone, and
- * entries wait for them at the limit: without a snapshot, the log would fill the disk. */
+ * if the writer accepts more. Without a snapshot the log would fill the disk, so attempts that pass the limit escalate:
+ *
+ * 1. The next attempts follow the disk alone, and entries wait for them at the limit. That is a *hold*.
+ * 2. A single entry may still pass the limit. If it does, and the snapshot is overdue, an attempt holds from its start.
+ *
+ * A leader whose hold lasts hands over, and makes its next attempt as a follower. */
 #include "consensus/snapshot/take.h"
 
 #include <assert.h>
@@ -37,6 +41,8 @@
 #define RETRY_FULL_TIMES 10u
 /* Entries wait for so long for a snapshot that makes no progress. */
 #define HOLD_US 5000000u
+/* After so many attempts were outrun, an overdue snapshot holds all entries. */
+#define OUTRUNS_MAX 2u
 /* Polling interval while the state machine is not ready (REPLICA_VIEW_WAITS). */
 #define WAIT_US 5000u
 
@@ -93,7 +99,7 @@ static void fail(struct replica *r, enum replica_status status, uint64_t retry_u
 
 static void fail_outrun(struct replica *r)
 {
-    r->take.was_outrun = true;
+    r->take.attempts.outruns += r->take.attempts.outruns < OUTRUNS_MAX;
     fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
 }
 
@@ -185,7 +191,7 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     if (t->state != TAKE_EMITTING || snapshot_emitter_is_full(&t->emitter)) {
         return; /* the writer calls back when it accepts more */
     }
-    const uint64_t rate = t->was_outrun ? 0 : r->config.snapshots.rate;
+    const uint64_t rate = t->attempts.outruns > 0 ? 0 : r->config.snapshots.rate;
     t->slice_next_us = now_us + (t->waits ? WAIT_US : rate > 0 ? (t->emitter.bytes - before) * 1000000 / rate : 0);
     r->env->ops->timer_set(r->env, &t->timer, t->slice_next_us);
 }
@@ -201,19 +207,37 @@ static void emit_pending(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* Lets entries wait for the snapshot, or gives it up. They don't wait for one that makes no progress, and
- * an entry that has begun can't wait. */
+/* Leadership can't be transferred while proposals wait, so the attempt ends. It does so once only: leadership may come
+ * back, and the log must be compacted all the same. */
+static void end_long_hold(struct replica *r)
+{
+    struct replica_take *t = &r->take;
+    const uint64_t now_us = replica_now_us(r);
+
+    if (now_us >= t->hold.until_us) {
+        t->attempts.outruns = 1;
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, "the disk took none of it for 5 s, while writes waited");
+    } else if (!t->attempts.has_handed_over && now_us >= t->hold.since_us + replica_timeout_us(r) / 2 &&
+               replica_handover_for_snapshot(r)) {
+        t->attempts.has_handed_over = true;
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes had to wait for it");
+    }
+}
+
+/* Lets entries wait for the snapshot, or gives it up. An entry that has begun can't wait. */
 static void bound_memory(struct replica *r)
 {
     struct replica_take *t = &r->take;
     const enum replica_view_memory memory = snapshot_emitter_memory(&t->emitter);
+    const bool begins = !t->hold.is_on || r->apply.busy;
 
-    if (!t->hold.is_on || t->hold.bytes != t->emitter.bytes || r->apply.busy) {
-        t->hold = (struct take_hold){.bytes = t->emitter.bytes, .until_us = replica_now_us(r) + HOLD_US};
+    t->hold.since_us = begins ? replica_now_us(r) : t->hold.since_us;
+    if (begins || t->hold.bytes != t->emitter.bytes) {
+        t->hold.bytes = t->emitter.bytes;
+        t->hold.until_us = replica_now_us(r) + HOLD_US;
     }
-    t->hold.is_on = memory != REPLICA_VIEW_KEEPS_LITTLE && t->was_outrun;
-    if ((memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) ||
-        (t->hold.is_on && replica_now_us(r) >= t->hold.until_us)) {
+    t->hold.is_on = t->holds_all ? t->state == TAKE_EMITTING : memory != REPLICA_VIEW_KEEPS_LITTLE && t->attempts.outruns > 0;
+    if (memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) {
         fail_outrun(r);
     }
 }
@@ -302,6 +326,7 @@ static void begin(struct replica *r, uint64_t now_us)
     t->log_bytes = r->compaction.bytes;
     t->start_us = now_us;
     t->slice_next_us = 0;
+    t->holds_all = t->attempts.outruns == OUTRUNS_MAX && replica_schedule_is_overdue(r, now_us);
     free_disk_space(r);
     replica_space_lend(r);
     if (!snapshot_emitter_open(&t->emitter, r->config.fsm->snapshots, &cut) ||
@@ -318,6 +343,9 @@ static void begin(struct replica *r, uint64_t now_us)
     }
     snapshot_emitter_begin(&t->emitter, writer);
     t->state = TAKE_EMITTING;
+    if (t->holds_all) {
+        replica_print(r, 1, "no entry is applied while this snapshot is written: the memory is too small for both");
+    }
 }
 
 static void conclude(struct replica *r, uint64_t now_us)
@@ -336,7 +364,7 @@ static void conclude(struct replica *r, uint64_t now_us)
     snapshot_dir_prune(r->snapshots.dir);
     replica_schedule_taken(r);
     t->taken++;
-    t->was_outrun = false;
+    t->attempts = (struct take_attempts){0};
     t->took_us = now_us - t->start_us;
     t->last_us = now_us;
     replica_print(r, 2, "snapshot at entry %llu: %llu bytes of data in %llu bytes, %llu ms; the log begins at %llu",
@@ -367,6 +395,9 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
     if (t->state == TAKE_EMITTING || t->hold.is_on) {
         bound_memory(r);
     }
+    if (t->hold.is_on) {
+        end_long_hold(r);
+    }
     if (t->state == TAKE_WRITTEN && r->log.stored >= t->info.index) {
         conclude(r, now_us);
     }
@@ -375,6 +406,7 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
 void replica_take_loaded(struct replica *r)
 {
     r->take.last_us = replica_now_us(r);
+    r->take.attempts = (struct take_attempts){0};
     replica_schedule_loaded(r);
 }
 

@@ -29,6 +29,7 @@ struct fsm_view {
     uint64_t own_bytes;      /* store_snapshot_bytes at that time */
     uint64_t side_bytes;     /* the most old strings that the store keeps: an entry that needs more ends the snapshot */
     uint64_t granted_bytes;  /* kept_bytes when the account last granted it */
+    uint64_t short_bytes;    /* kept_bytes when the memory became short, or 0 if it is not */
 };
 
 /* A snapshot may keep 1/KEPT_PART of the memory, or KEPT_BYTES, without asking the account. */
@@ -50,12 +51,13 @@ static uint64_t unasked_bytes(const struct fsm_snapshot *fsm)
     return max_u64(fsm->memory_bytes / KEPT_PART, KEPT_BYTES);
 }
 
-/* The store enforces this bound itself, at each write. */
+/* The store enforces this bound itself, at each write. Only a retry may use all that is free. */
 static uint64_t side_bytes_max(const struct fsm_snapshot *fsm)
 {
     const uint64_t least = unasked_bytes(fsm);
+    const uint64_t most = max_u64(saturating_sub(account_free(fsm->account), least), 2 * least);
 
-    return min_u64(max_u64(saturating_sub(account_free(fsm->account), least), 2 * least), STORE_SNAPSHOT_SIDE_BYTES);
+    return fsm->has_overflowed ? most : min_u64(most, STORE_SNAPSHOT_SIDE_BYTES);
 }
 
 static void *view_begin(void *ctx, struct replica_view *cut)
@@ -105,8 +107,11 @@ static enum replica_view_memory view_memory(void *cut)
     } else if (!account_grants(fsm->account, left, 0)) {
         return REPLICA_VIEW_KEEPS_TOO_MUCH;
     }
-    const bool is_near = (2 * kept > unasked_bytes(fsm) && account_free(fsm->account) < 2 * left) ||
-                         2 * store_snapshot_pending(taken->snapshot) > taken->side_bytes;
+    /* What the snapshot frees stays in the store's pages, so later copies may take as much without more memory. */
+    const bool is_short = 2 * kept > unasked_bytes(fsm) && account_free(fsm->account) < 2 * left;
+    taken->short_bytes = !is_short ? 0 : taken->short_bytes != 0 ? taken->short_bytes : kept;
+    const bool is_near =
+        (is_short && kept >= taken->short_bytes) || 2 * store_snapshot_pending(taken->snapshot) > taken->side_bytes;
     return is_near ? REPLICA_VIEW_KEEPS_MUCH : REPLICA_VIEW_KEEPS_LITTLE;
 }
 
@@ -114,8 +119,10 @@ static enum replica_view_state view_step(void *cut, size_t bytes_max,
                                          void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
     const struct fsm_view *taken = cut;
-    const struct fsm_snapshot *fsm = taken->fsm;
+    struct fsm_snapshot *fsm = taken->fsm;
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
+
+    fsm->has_overflowed = state == STORE_SNAPSHOT_MORE ? fsm->has_overflowed : state == STORE_SNAPSHOT_OVERFLOW;
     if (state != STORE_SNAPSHOT_DONE) {
         return state == STORE_SNAPSHOT_MORE && store_snapshot_waits(taken->snapshot) ? REPLICA_VIEW_WAITS
                                                                                      : (enum replica_view_state)state;
@@ -126,7 +133,7 @@ static enum replica_view_state view_step(void *cut, size_t bytes_max,
     return REPLICA_VIEW_DONE;
 }
 
-/* Writing a snapshot does not free copied trees at once, and a growing dataset looks the same. So pinned bytes speed
+/* A copied tree is freed only when the snapshot reaches it, and a growing dataset looks the same. So pinned bytes speed
  * the snapshot up only when they exceed what it may keep without asking. */
 static size_t view_pending(const void *cut)
 {

@@ -26,6 +26,8 @@ struct fsm_snapshot {
      * log may be compacted. The snapshot is not finished until then. Set it together with `taking`. */
     bool (*is_durable)(void *ctx, uint64_t revision);
     void *ctx;
+    /* private */
+    bool has_overflowed; /* a snapshot has failed for its old strings since the last complete one */
 };
 
 /* `fsm` is borrowed by the vtable. */
