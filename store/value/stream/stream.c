@@ -44,12 +44,12 @@ bool stream_id_previous(struct stream_id *id)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-/* Where an element has its label, by which it is ordered within its section. */
+/* Where an element has its label, by which it is ordered within its section. Ledgers have further kinds. */
 static const struct {
     bool has_section, has_id;
     uint8_t name;                 /* offset of the name, which ends the element; 0: no name is part of the label */
     uint8_t bytes_min, bytes_max; /* bytes_max is 0 if there is no limit */
-} layouts[] = {
+} layouts[STREAM_RANKS] = {
     [STREAM_HEAD] = {.bytes_min = HEAD_BYTES, .bytes_max = HEAD_BYTES},
     [STREAM_GROUP] = {.name = 31, .bytes_min = 31},
     [STREAM_CONSUMER] = {.has_section = true, .name = 21, .bytes_min = 21},

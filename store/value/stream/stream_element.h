@@ -39,10 +39,11 @@ static inline uint8_t *stream_id_write(uint8_t *to, struct stream_id id)
     return stream_number_write(stream_number_write(to, id.ms, 8), id.seq, 8);
 }
 
-/* The rank of a kind in the order of elements, below 16. */
+#define STREAM_RANKS 16u
+/* The rank of a kind in the order of elements, below STREAM_RANKS. */
 static inline uint64_t stream_kind_rank(unsigned kind)
 {
-    return kind == STREAM_ENTRY ? 15 : kind;
+    return kind == STREAM_ENTRY ? STREAM_RANKS - 1 : kind;
 }
 
 static inline uint8_t *stream_section_write(uint8_t *to, enum stream_kind kind, uint64_t section)
