@@ -42,6 +42,7 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
         return;
     }
     const uint64_t left = limit.rlim_cur - min_u64(used, limit.rlim_cur);
+    budget->rlimits[resource == RLIMIT_DATA] = limit.rlim_cur;
     if (resource == RLIMIT_AS) {
         budget->address_bytes = max_u64(left, 1);
     }
@@ -124,34 +125,34 @@ static void read_sizes(const char *path, const char *const names[2], uint64_t by
     (void)fclose(file);
 }
 
-/* Gets what counts against the resource limit, and the resident memory. statm would count the stacks of coroutines as
- * data, which ulimit -d does not. */
-static void read_mapped(const struct memory_budget *budget, uint64_t bytes[2])
+/* Returns the least that a resource limit leaves now, or UINT64_MAX if there is none, or if that can't be read. statm
+ * would count the stacks of coroutines as data, which ulimit -d does not. */
+static uint64_t rlimits_left(const struct memory_budget *budget)
 {
-    const char *const names[] = {budget->rlimit_is_data ? "VmData:" : "VmSize:", "RssAnon:"};
+    static const char *const names[] = {"VmSize:", "VmData:"};
+    uint64_t mapped[2] = {0, 0}, left = UINT64_MAX;
 
-    bytes[0] = bytes[1] = 0;
-    if (budget->counts_mappings) {
-        read_sizes("/proc/self/status", names, bytes);
+    if (budget->rlimits[0] != 0 || budget->rlimits[1] != 0) {
+        read_sizes("/proc/self/status", names, mapped);
     }
+    for (unsigned i = 0; i < 2; i++) {
+        if (budget->rlimits[i] != 0 && mapped[i] != 0) {
+            left = min_u64(left, saturating_sub(budget->rlimits[i], mapped[i]));
+        }
+    }
+    return left;
 }
 
 uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
 {
-    const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    uint64_t mapped[2];
+    const uint64_t left = budget->counts_mappings ? rlimits_left(budget) : UINT64_MAX;
     struct usage u;
 
-    /* The stacks of coroutines count against ulimit -v, which may be hardly higher than ulimit -d. */
-    if (budget->counts_mappings && budget->rlimit_is_data && budget->address_bytes != 0 && read_usage(&u)) {
-        return saturating_sub(u.data * page, budget->rlimit_used);
-    }
-    read_mapped(budget, mapped);
-    if (mapped[0] != 0) {
-        return saturating_sub(mapped[0], budget->rlimit_used);
+    if (left != UINT64_MAX) {
+        return saturating_sub(budget->bytes, left);
     }
     if (!budget->counts_mappings && read_usage(&u)) {
-        return (u.resident - u.of_files) * page;
+        return (u.resident - u.of_files) * (uint64_t)sysconf(_SC_PAGESIZE);
     }
     const struct mallinfo2 heap = mallinfo2();
     return data_bytes + heap.uordblks + heap.hblkhd;
@@ -159,9 +160,12 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
 
 uint64_t machine_memory_untouched(const struct memory_budget *budget)
 {
-    uint64_t bytes[2];
+    const char *const names[] = {budget->rlimit_is_data ? "VmData:" : "VmSize:", "RssAnon:"};
+    uint64_t bytes[2] = {0, 0};
 
-    read_mapped(budget, bytes);
+    if (budget->counts_mappings) {
+        read_sizes("/proc/self/status", names, bytes);
+    }
     return saturating_sub(bytes[0], bytes[1] + budget->rlimit_used);
 }
 
@@ -172,9 +176,7 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     char path[CGROUP_PATH_BYTES];
 
     if (budget->counts_mappings) {
-        uint64_t mapped[2];
-        read_mapped(budget, mapped);
-        return saturating_sub(budget->bytes + budget->rlimit_used, mapped[0]);
+        return saturating_sub(budget->bytes, used_bytes);
     }
     (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
     read_sizes(path, names, system);
@@ -182,7 +184,7 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     const uint64_t resident = min_u64(own, min_u64(system[0], cgroup_memory_left(root)));
     const uint64_t swap = system[1] != 0 ? min_u64(system[1], cgroup_swap_left(root)) : 0;
 
-    return saturating_sub(resident + swap, budget->bytes / PAGE_TABLES_PART);
+    return min_u64(saturating_sub(resident + swap, budget->bytes / PAGE_TABLES_PART), rlimits_left(budget));
 }
 
 void machine_memory_trim(void)

@@ -15,6 +15,7 @@ struct memory_budget {
     const char *rlimit_name;
     bool rlimit_is_data;    /* the resource limit is ulimit -d */
     uint64_t address_bytes; /* what ulimit -v left at the start, even if another limit is lower; 0: there is none */
+    uint64_t rlimits[2];    /* ulimit -v and ulimit -d; 0: there is none */
     uint64_t rlimit_used;   /* bytes that counted against the limit at the start */
     char cgroup[CGROUP_PATH_BYTES]; /* from cgroup_find_usage if the limit counts the buffers of sockets, or empty */
     /* The owner sets the remaining fields. */
