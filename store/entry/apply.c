@@ -373,6 +373,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     assert(!store->running.applying);
     store->running.before = pause_totals(store);
     store->running.applying = true;
+    store->running.expected_bytes = 0;
     (void)pause_after(store, KEYSPACE_WORK_KEY + len);
     note_level(store, &entry);
     advance(store, &entry, UINT64_MAX);

@@ -175,8 +175,8 @@ void keyspace_end_fills(struct store *store);
 
 /* A command calls this before it allocates memory that its arguments don't bound. By then it will have made a value of
  * at least `bytes`, and hold `working_bytes` beside it. The result is always true outside a speculation. If it is
- * false, the request is refused, and the command must end without that memory, with any reply. */
-bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes);
+ * false, the request is refused, and the command must end without that memory, with any reply. It may pause. */
+bool keyspace_admits(struct store *store, uint64_t bytes, uint64_t working_bytes);
 
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,
  * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). Returns true to

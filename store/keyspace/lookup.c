@@ -3,6 +3,7 @@
 
 #include "store/keyspace/keys.h"
 #include "store/keyspace/overlay_base.h"
+#include "store/keyspace/pause.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
 #include "store/value/compressed.h"
@@ -158,10 +159,17 @@ void keyspace_return(const struct store *store, struct keyspace_loan *loan)
     loan->is_open = false;
 }
 
-bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes)
+bool keyspace_admits(struct store *store, uint64_t bytes, uint64_t working_bytes)
 {
     const struct overlay_base *base = store->beneath;
-    return base == NULL || base->admits == NULL || base->admits(base->speculation, bytes, working_bytes);
+    if (base != NULL) {
+        return base->admits == NULL || base->admits(base->speculation, bytes, working_bytes);
+    }
+    if (store->running.applying && bytes + working_bytes >= store->running.expected_bytes + PAUSE_EVERY) {
+        store->running.expected_bytes = bytes + working_bytes;
+        (void)pause_ask(store);
+    }
+    return true;
 }
 
 bool keyspace_is_whole(const struct store *store)

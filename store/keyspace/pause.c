@@ -105,6 +105,11 @@ bool pause_ask(struct store *store)
     return !store->running.given_up;
 }
 
+uint64_t store_expected_bytes(const struct store *store)
+{
+    return store->running.expected_bytes;
+}
+
 void store_add_work(struct store *store, uint64_t bytes)
 {
     store->local.work += bytes;

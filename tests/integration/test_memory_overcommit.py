@@ -105,8 +105,7 @@ def copies_that_share_their_memory_count_in_full() -> None:
 @test
 def a_busy_cache_spares_a_small_group() -> None:
     with small_cluster(1, [*OVERCOMMIT, "--maxmemory-policy", "allkeys-lru"], regions=["eu"]) as cluster:
-        run("group", "add", "a", "eu", "--addr", addr(cluster))
-        run("prefix", "give", "a:", "a", "--addr", addr(cluster))
+        add_groups(cluster, "a")
         idle = [f"a:{n}" for n in range(500)]
         with cluster.nodes[0].client(TIMEOUT_S) as client:
             client.pipeline([("SET", key, VALUE) for key in idle])
@@ -122,11 +121,74 @@ def a_maxmemory_above_a_ulimit_refuses_writes_before_the_node_ends() -> None:
 
 
 @test
+def a_maxmemory_above_two_ulimits_follows_the_one_that_leaves_less() -> None:
+    with small_cluster(1, OVERCOMMIT, ulimit="-d 200000; ulimit -v 230000") as cluster:
+        expect_refusals_before_the_end(cluster, strings)
+
+
+@test
+def a_maxmemory_above_a_cgroup_also_follows_a_ulimit() -> None:
+    need_killing_limits()
+    with memory_cgroups([128]) as wrapper, limited(Cluster(1, flags=OVERCOMMIT), f"ulimit -d 140000; {wrapper}") as cluster:
+        expect_refusals_before_the_end(cluster, strings)
+
+
+def add_groups(cluster: Cluster, names: str) -> None:
+    for group in names:
+        run("group", "add", group, "eu", "--addr", addr(cluster))
+        run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+
+
+def grow(node: Node, key: str, mib: int) -> None:
+    for size in range(1, mib + 1):
+        node.call("SETRANGE", key, size * MIB, "x")
+
+
+@test
+def copies_in_two_groups_do_not_both_count_on_the_same_memory() -> None:
+    """Either copy would fit alone."""
+    def copy(group: str) -> object:
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            return client.pipeline([("COPY", group + ":x", group + ":y")])[0]
+
+    def leads(node: Node, group: str) -> bool:
+        leader = next(g["leader"] for g in node.status()["groups"] if g["name"] == group)
+        if leader and leader != node.id:
+            with contextlib.suppress(RespError):
+                cluster.node(leader).once("LOCKSTEP", "TRANSFER", node.id, "GROUP", group)
+        return bool(leader == node.id)
+
+    with (small_cluster(2, OVERCOMMIT, regions=["eu"] * 2, mib=512) as cluster,
+          concurrent.futures.ThreadPoolExecutor(2) as pool):
+        add_groups(cluster, "ab")
+        for node, group in zip(cluster.nodes, "ab", strict=True):
+            grow(node, group + ":x", 140)
+            wait_for(lambda node=node, group=group: leads(node, group), timeout=TIMEOUT_S, what="the transfer")
+        expect_equal([str(reply)[:3] for reply in pool.map(copy, "ab")], ["OOM"] * 2, "the replies")
+
+
+@test
+def groups_that_replay_their_logs_take_turns_with_working_memory() -> None:
+    """Each SORT needs many times the memory of its list."""
+    def is_replayed(group: str) -> bool:
+        return bool(node.call("LLEN", group + ":sorted") == 1000000)
+
+    with small_cluster(1, ["--snapshot-log-size", "0"], regions=["eu"], mib=256) as cluster:
+        node, groups = cluster.nodes[0], "abcde"
+        add_groups(cluster, groups)
+        for group, _ in itertools.product(groups, range(20)):
+            node.call("RPUSH", group + ":list", *random.Random(1).choices(range(100), k=50000))
+        for group in groups * 2:
+            expect_equal(node.call("SORT", group + ":list", "STORE", group + ":sorted"), 1000000, "the length")
+        node.kill()
+        node.start()
+        wait_for(lambda: all(map(is_replayed, groups)), timeout=TIMEOUT_S, what="the replay", check=node.check_alive)
+
+
+@test
 def overbooked_groups_together_stay_within_the_memory() -> None:
     with small_cluster(1, ["--maxmemory", "60mb"], regions=["eu"]) as cluster:
-        for group in "ab":
-            run("group", "add", group, "eu", "--addr", addr(cluster))
-            run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+        add_groups(cluster, "ab")
         node = cluster.nodes[0]
         n_keys = [fill(node, lambda n, group=group: ("SETRANGE", f"{group}:{n}", 300000, "x")) for group in "abz"]
         expect(n_keys[0] * 300000 > 55 * MIB and n_keys[1] * 300000 > 20 * MIB, "the groups hold %r keys", n_keys)

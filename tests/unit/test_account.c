@@ -188,6 +188,40 @@ START_TEST(a_claim_is_charged_only_while_its_work_runs)
 }
 END_TEST
 
+START_TEST(large_work_takes_turns_in_the_order_of_arrival)
+{
+    struct account_turn first = {0}, second = {0}, third = {0}, small = {0};
+
+    ck_assert(account_turn_take(&account, &first, 50 * MIB));
+    ck_assert(!account_turn_take(&account, &second, 50 * MIB));
+    ck_assert(!account_turn_take(&account, &third, 50 * MIB));
+    ck_assert(account_turn_take(&account, &small, MIB));
+    account_turn_end(&account, &small);
+    account_turn_end(&account, &first);
+    ck_assert(!account_turn_take(&account, &first, 50 * MIB));
+    account_turn_end(&account, &third); /* it has given up */
+    ck_assert(account_turn_take(&account, &second, 50 * MIB));
+    account_turn_end(&account, &second);
+    ck_assert(account_turn_take(&account, &first, 50 * MIB));
+}
+END_TEST
+
+START_TEST(work_that_has_stopped_growing_ends_when_nothing_is_free)
+{
+    struct account_claim claim = {0};
+
+    ck_assert(account_claim_check(&account, &claim, 1000));
+    ck_assert(account_claim_check(&account, &claim, 2000));
+    live += 40 * MIB;
+    ck_assert(account_claim_check(&account, &claim, 3000));
+    for (unsigned i = 0; i < 2; i++) {
+        live += 30 * MIB; /* an entry, while this work is paused */
+        account_claim_resume(&account, &claim);
+        ck_assert_int_eq(account_claim_check(&account, &claim, 4000 + i * 1000), i == 0);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("account");
@@ -207,6 +241,8 @@ int main(void)
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);
+    tcase_add_test(tcase, large_work_takes_turns_in_the_order_of_arrival);
+    tcase_add_test(tcase, work_that_has_stopped_growing_ends_when_nothing_is_free);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

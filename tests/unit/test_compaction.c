@@ -328,6 +328,32 @@ START_TEST(one_entry_keeps_at_most_the_free_memory_in_strings)
 }
 END_TEST
 
+START_TEST(only_a_retry_keeps_more_than_64_mib_of_strings)
+{
+    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED)};
+    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
+    struct replica_view shown;
+
+    for (unsigned attempt = 0; attempt < 3; attempt++) {
+        struct bytes stream = {0};
+        enum replica_view_state state = REPLICA_VIEW_MORE;
+        set_filled(fsm.store, "a", 33 * MIB, 1);
+        tell(fsm.store, "COPY a b");
+        tell(fsm.store, "COPY a c");
+        void *cut = table.view_begin(&fsm, &shown);
+        tell(fsm.store, "DEL a b c");
+        while (state == REPLICA_VIEW_MORE) {
+            stream.len = 0;
+            state = table.view_step(cut, MIB, bytes_add, &stream);
+        }
+        ck_assert_int_eq(state, attempt == 1 ? REPLICA_VIEW_DONE : REPLICA_VIEW_OVERFLOW);
+        table.view_end(cut);
+        bytes_fini(&stream);
+    }
+    store_free(fsm.store);
+}
+END_TEST
+
 START_TEST(copies_of_trees_hurry_a_snapshot_before_it_overflows)
 {
     struct fsm_snapshot fsm = {.store = filled(adds[0], 1, 56000)};
@@ -386,6 +412,7 @@ int main(void)
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
     tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);
+    tcase_add_test(tests, only_a_retry_keeps_more_than_64_mib_of_strings);
     tcase_add_test(tests, copies_of_trees_hurry_a_snapshot_before_it_overflows);
     tcase_add_test(tests, displaced_content_leaves_revision_and_time);
     return suite_run(suite);

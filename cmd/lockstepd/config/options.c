@@ -184,8 +184,8 @@ static const struct config_option options[] = {
      "Size of keys and values above which writes that add data get -OOM. With regions, the limit of each group. 0: "
      "what is safe with the memory that each of the nodes may use, up to 70 % of it, for all groups together."},
     {"maxmemory-overcommit", CONFIG_BOOL, FIELD(maxmemory_overcommit), 0, 0, "yes", CONFIG_CLUSTER,
-     "yes: maxmemory and maxmemory-clients hold even if the nodes can't safely hold so much, as after groups were "
-     "added. no: they can only lower their defaults."},
+     "yes: maxmemory and maxmemory-clients may exceed what is safe, as after groups were added, and hold as far as "
+     "the memory reaches. no: they can only lower their defaults."},
     {"requirepass", CONFIG_PASSWORD, FIELD(password), 0, 0, "", CONFIG_NODE,
      "Password of the user default (AUTH). CONFIG SET changes it on all nodes. In the configuration of a node it "
      "counts until the cluster has one. A node keeps only its SHA-256, with a # before it, and takes that, too. \"\": "

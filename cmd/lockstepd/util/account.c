@@ -20,6 +20,8 @@
 /* The copies that a write has at its leader: in its entry, the log's buffer and the data. With many links, their queues
  * take more than the data and the client's buffer, which is free by then. */
 #define LEADER_COPIES 3u
+/* Work up to this part of the limit needs no turn. That of all groups then fits into the margin. */
+#define TURN_PART 256u
 
 thread_local uint64_t account_allocated_bytes;
 
@@ -223,6 +225,33 @@ static void set_claim(struct account *a, struct account_claim *claim, uint64_t b
     claim->bytes = bytes;
 }
 
+bool account_turn_take(struct account *a, struct account_turn *turn, uint64_t bytes)
+{
+    if (a == NULL || (!turn->is_queued && bytes <= a->limit_bytes / TURN_PART)) {
+        return true;
+    }
+    if (!turn->is_queued) {
+        struct account_turn **last = &a->turns;
+        while (*last != NULL) {
+            last = &(*last)->next;
+        }
+        *turn = (struct account_turn){.is_queued = true};
+        *last = turn;
+    }
+    return a->turns == turn;
+}
+
+void account_turn_leave(struct account *a, struct account_turn *turn)
+{
+    struct account_turn **link = &a->turns;
+
+    while (*link != turn) {
+        link = &(*link)->next;
+    }
+    *link = turn->next;
+    turn->is_queued = false;
+}
+
 bool account_claim_check(struct account *a, struct account_claim *claim, uint64_t now_us)
 {
     if (a == NULL || now_us < claim->due_us) {
@@ -238,7 +267,8 @@ bool account_claim_check(struct account *a, struct account_claim *claim, uint64_
     if (claim->base_bytes != 0) {
         set_claim(a, claim, saturating_sub(claim->bytes + a->used_bytes, claim->base_bytes));
     }
-    const bool fits = claim->bytes <= before || account_reserve(a, claim->bytes, 0);
+    /* Work that has stopped growing still gives way to what can't be refused. */
+    const bool fits = (claim->bytes <= before && account_free(a) > 0) || account_reserve(a, claim->bytes, 0);
     claim->base_bytes = a->used_bytes;
     return fits;
 }

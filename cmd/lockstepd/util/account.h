@@ -26,6 +26,13 @@
 /* What this thread has ever allocated (heap.c). It tells when the balance is due to be measured, whoever has grown. */
 extern thread_local uint64_t account_allocated_bytes;
 
+/* A place in the queue of work that needs much memory while it runs. Starts as zeros. */
+struct account_turn {
+    /* private */
+    struct account_turn *next;
+    bool is_queued;
+};
+
 /* Starts as zeros, with the public members set. */
 struct account {
     /* public */
@@ -58,6 +65,7 @@ struct account {
     bool is_trimmed;            /* trimmed since the last tick, or since a large claim ended */
     uint64_t trimmed_bytes;     /* what the process used after that */
     uint64_t tickets;           /* handed out to writers that had to wait */
+    struct account_turn *turns; /* the first has the turn */
     struct account_waiter {     /* the write that has waited longest. No other large one passes it */
         uint64_t ticket, bytes; /* `ticket` is 0 if there is none */
         bool was_seen;          /* since the last tick. Otherwise it has gone */
@@ -114,6 +122,19 @@ enum account_result account_check_write(struct account *account, uint64_t bytes,
 uint64_t account_write_copies(const struct account *account);
 /* True if writes of up to `bytes` need no such check for now. */
 bool account_has_plenty(const struct account *account, uint64_t bytes);
+
+/* A leader admits a command whose working memory is all that is free, but the commands of several groups meet at each
+ * node. So large ones take turns, in the order of their arrival. Returns true if work that will hold `bytes` may go on.
+ * Otherwise it must pause, and ask again. */
+bool account_turn_take(struct account *account, struct account_turn *turn, uint64_t bytes);
+/* The slow path of account_turn_end. */
+void account_turn_leave(struct account *account, struct account_turn *turn);
+static inline void account_turn_end(struct account *account, struct account_turn *turn)
+{
+    if (turn->is_queued) {
+        account_turn_leave(account, turn);
+    }
+}
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
  * with the growth of the process while it runs. Starts as zeros. */

@@ -282,6 +282,80 @@ static void snapshot_members(struct sim_cluster *cluster)
     step_require(cluster, installs(cluster) > 6, "nodes started from snapshots");
 }
 
+/* Stands between the replica and the snapshots of one node, which has no memory for old values. */
+static struct {
+    struct replica_fsm_snapshots real;
+    const struct sim_node *node;
+    const struct sim_world *world;
+    uint64_t began_us, revision; /* of the running snapshot */
+    bool is_sudden;              /* any entry takes too much at once */
+} scarce;
+
+static void *scarce_begin(void *ctx, struct replica_view *cut)
+{
+    scarce.revision = store_revision(scarce.node->store);
+    scarce.began_us = scarce.world->now_us;
+    return scarce.real.view_begin(ctx, cut);
+}
+
+static bool scarce_has_changed(void)
+{
+    return store_revision(scarce.node->store) != scarce.revision;
+}
+
+/* Each snapshot takes three seconds. */
+static enum replica_view_state scarce_step(void *cut, size_t bytes_max,
+                                           void (*emit)(void *ctx, const void *data, size_t len), void *ctx)
+{
+    if (scarce.is_sudden && scarce_has_changed()) {
+        return REPLICA_VIEW_OVERFLOW;
+    }
+    return scarce.world->now_us < scarce.began_us + UINT64_C(3) * SECOND
+               ? REPLICA_VIEW_WAITS
+               : scarce.real.view_step(cut, bytes_max, emit, ctx);
+}
+
+static enum replica_view_memory scarce_memory(void *cut)
+{
+    (void)cut;
+    return !scarce.is_sudden && scarce_has_changed() ? REPLICA_VIEW_KEEPS_TOO_MUCH : REPLICA_VIEW_KEEPS_LITTLE;
+}
+
+static bool scarce_has_snapshot(struct sim_cluster *cluster, void *node)
+{
+    return step_info(cluster, *(const unsigned *)node).snapshots_taken > 0;
+}
+
+static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
+{
+    unsigned leader = step_leader(cluster);
+    struct sim_node *node = &cluster->nodes[leader];
+
+    write_content(cluster, 0);
+    scarce.real = node->fsm_snapshots;
+    scarce.node = node;
+    scarce.world = cluster->world;
+    scarce.is_sudden = is_sudden;
+    node->fsm_snapshots.view_begin = scarce_begin;
+    node->fsm_snapshots.view_step = scarce_step;
+    node->fsm_snapshots.view_memory = scarce_memory;
+    configure(cluster, 16 * KIB, 0, 64 * KIB);
+    sim_cluster_expect(cluster, scarce_has_snapshot, &leader, 60 * SECOND, "snapshots", "a snapshot ends under load");
+    step_require(cluster, step_info(cluster, leader).snapshots_failed >= 2, "two attempts were given up");
+    step_require(cluster, (step_leader(cluster) != leader) == (cluster->n_nodes > 1), "the leader has handed over");
+    step_expect_write(cluster, 6 * SECOND, "writes go on");
+}
+
+static void snapshot_hold(struct sim_cluster *cluster)
+{
+    run_scarce(cluster, false);
+}
+
+static void snapshot_outrun(struct sim_cluster *cluster)
+{
+    run_scarce(cluster, true);
+}
+
 const struct sim_scenario sim_scenarios_snapshots[] = {
     {"snapshot-restart", "all nodes restart from snapshots, again and again; the log before them is dropped", 3, 0,
      snapshot_restart},
@@ -297,5 +371,9 @@ const struct sim_scenario sim_scenarios_snapshots[] = {
     {"snapshot-full", "the disk fills up while a snapshot is written", 3, 0, snapshot_full},
     {"snapshot-members", "nodes restart from snapshots that were taken between changes of the configuration", 4, 0,
      snapshot_members},
+    {"snapshot-hold", "writes wait for the leader's snapshot: it hands over, and takes it as a follower", 3, 0,
+     snapshot_hold},
+    {"snapshot-outrun", "any entry ends a single node's snapshot: an overdue one lets them all wait", 1, 0,
+     snapshot_outrun},
     {0},
 };

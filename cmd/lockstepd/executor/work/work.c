@@ -76,6 +76,10 @@ static bool ask_cb(void *ctx)
     if (ex->config.meter != NULL) {
         meter_asked(ex->config.meter);
     }
+    while (w->kind == WORK_ENTRY && coroutine_is_running(w->coroutine) && !w->hurries &&
+           !account_turn_take(ex->config.account, &w->turn, store_expected_bytes(ex->config.store))) {
+        (void)pause_here(ex);
+    }
     const uint64_t now_us = exec_now_us(ex);
     if (coroutine_is_running(w->coroutine) && (w->request != NULL || w->shed.tee != NULL) && shed_check(ex, now_us) &&
         w->request != NULL && w->request->state != EXEC_WRITE) {
@@ -111,6 +115,7 @@ static bool run(struct executor *ex, enum work_kind kind, void (*function)(void 
     if (done) {
         w->kind = WORK_NOTHING;
         w->request = NULL;
+        account_turn_end(ex->config.account, &w->turn);
     }
     if (!done || ex->reads_wait) {
         exec_update_reads_wait(ex);

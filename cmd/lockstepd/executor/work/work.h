@@ -13,6 +13,7 @@
 
 #include "cmd/lockstepd/executor/request.h"
 #include "cmd/lockstepd/executor/work/shed.h"
+#include "cmd/lockstepd/util/account.h"
 #include "consensus/env.h"
 #include "consensus/integrity/apply_mark.h"
 #include "consensus/replica.h"
@@ -43,6 +44,7 @@ struct work {
     uint64_t time_slice_us; /* for how long the store may take in one loop iteration */
     uint64_t began_us;      /* when the store first took long in this loop iteration; 0: it did not */
     struct work_entry entry;
+    struct account_turn turn;
     bool entry_waits; /* `entry` waits for a paused read to end */
     bool catches_up;  /* entries have waited for a long read, so all of them go before further reads */
     bool hurries;     /* the node is stopping, so work no longer pauses */

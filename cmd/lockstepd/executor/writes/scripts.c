@@ -90,11 +90,21 @@ static const char *ask_cb(void *ctx)
                                                                 : NULL;
 }
 
+/* A measurement takes turns with the entries of other groups. A script is ended instead if they need its memory, since
+ * it may run for long, or wait for other shards. */
 static const char *reserve_cb(void *ctx, size_t bytes)
 {
-    const struct executor *ex = ctx;
+    struct executor *ex = ctx;
+    struct scripts *s = &ex->scripts;
 
-    return account_reserve(ex->config.account, ex->scripts.claim.bytes, bytes) ? NULL : ERROR_NO_MEMORY;
+    s->running.reserved_bytes += bytes;
+    while (is_without_scripts(s) && !account_turn_take(ex->config.account, &s->turn, s->running.reserved_bytes)) {
+        if (s->speculation.gives_up) {
+            return ERROR_TRYAGAIN;
+        }
+        pause_now(ex, exec_now_us(ex));
+    }
+    return account_reserve(ex->config.account, s->claim.bytes, bytes) ? NULL : ERROR_NO_MEMORY;
 }
 
 static void calls_cb(void *ctx, const struct store_command *command)
@@ -295,6 +305,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     struct scripts *s = &ex->scripts;
 
     account_claim_end(ex->config.account, &s->claim);
+    account_turn_end(ex->config.account, &s->turn);
     s->running = (struct scripts_request){.request = request,
                                           .has_script = store_request_has_script(in),
                                           .loads = is_load(in),
@@ -449,6 +460,7 @@ struct store_added scripts_end_speculation(struct executor *ex)
 
     store_speculation_end(s->engine);
     account_claim_end(ex->config.account, &s->claim);
+    account_turn_end(ex->config.account, &s->turn);
     return growth;
 }
 

@@ -42,7 +42,8 @@ struct scripts_request {
     bool has_crossed; /* it has needed an answer of another shard */
     unsigned n_calls; /* the number of commands that its scripts have called */
     uint64_t began_us;
-    uint64_t ran_us; /* the CPU time that it had used by scripts.resumed_us */
+    uint64_t ran_us;         /* the CPU time that it had used by scripts.resumed_us */
+    uint64_t reserved_bytes; /* the sum of its large allocations */
 };
 
 struct scripts {
@@ -51,6 +52,7 @@ struct scripts {
     /* private */
     struct store_scripts *engine;
     struct account_claim claim; /* memory claim of the running request, or of a participant's speculation */
+    struct account_turn turn;   /* that of a running measurement */
     struct coroutine *coroutine;
     struct exec_batch *batch; /* the batch whose scripts are running; NULL: none */
     bool done;                /* the coroutine had finished when it last returned to the event loop */

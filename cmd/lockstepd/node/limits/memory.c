@@ -30,8 +30,6 @@
 #define BURST_FREE_PART 4u
 #define BURST_BYTES_MIN ((uint64_t)256 * 1024)
 #define CREDIT_TOLERANCE_PART 64u
-/* With overcommit, a group that keeps its size needs this much for the node's own entries. */
-#define IDLE_GROUP_BYTES ((uint64_t)64 * 1024)
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
 /* The stacks at the start differ by less than this from one start or node to another. */
@@ -375,16 +373,13 @@ static void measure_overcommit(struct node_memory *m)
     m->overcommit = overcommit_measure(m, data, min_u64(node_config(m->node)->maxmemory_default, mappable_data(m, &u)));
 }
 
-/* Returns the most that group `i` can hold, whatever its limit. With overcommit it may take all that is free, and
- * only groups above an equal share of the default limit make up for what is lacking. */
+/* Returns the most that group `i` can hold, whatever its limit. */
 static uint64_t group_most(const struct node_memory *m, const struct usage *u, unsigned i)
 {
     const uint64_t own = m->groups[i].logical_bytes;
 
     if (node_memory_is_overcommitted(m)) {
-        const uint64_t share = node_config(m->node)->maxmemory_default / node_groups(m->node);
-        const uint64_t kept = min_u64(min_u64(own + IDLE_GROUP_BYTES, m->groups[i].limit_bytes), share);
-        return max_u64(memory_budget_fitting(m->overcommit.logical_max, own, u->logical_bytes - own), max_u64(kept, 1));
+        return overcommit_group_most(m, i, u->logical_bytes);
     }
     return m->budget.counts_mappings
                ? memory_budget_group(mappable_data(m, u), node_groups(m->node), own, u->logical_bytes)
@@ -484,6 +479,19 @@ static uint64_t burst_bytes(const struct node_memory *m)
     return min_u64(planned, max_u64(left, BURST_BYTES_MIN));
 }
 
+/* Returns the working memory that group `i` may count on, if the other groups grow to their limits meanwhile. All
+ * groups have `resident` bytes now. */
+static uint64_t peak_beside_others(const struct node_memory *m, unsigned i, uint64_t resident)
+{
+    uint64_t others = 0;
+
+    for (unsigned j = 0; j < node_groups(m->node); j++) {
+        const bool may_grow = j != i && !group_is_retired(node_group(m->node, j));
+        others += may_grow ? saturating_sub(m->groups[j].limit_bytes, m->groups[j].logical_bytes) : 0;
+    }
+    return others != 0 ? saturating_sub(traffic_ceiling(&m->account), m->idle_bytes + resident + others) : UINT64_MAX;
+}
+
 /* As with maxmemory, each group gets an equal part of what is free. That part is renewed as often as the limits are, or
  * it would refuse writes that they allow. */
 static void set_capacities(const struct node_memory *m)
@@ -498,8 +506,9 @@ static void set_capacities(const struct node_memory *m)
         awaited += m->groups[i].awaited_bytes;
         spillable += m->groups[i].spillable_bytes;
     }
-    const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups,
-                                  saturating_sub(m->overcommit.resident_max, now));
+    const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited),
+                                  saturating_sub(m->overcommit.resident_max, now)) /
+                          m->budget.n_groups;
     const uint64_t peak = saturating_sub(least->peak_free + before, now);
     const uint64_t disk = saturating_sub(least->bound.tier_bytes, spillable) / m->budget.n_groups;
     struct executor_capacity capacity = {.is_tiered = least->is_tiered,
@@ -509,7 +518,7 @@ static void set_capacities(const struct node_memory *m)
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         capacity.resident_bytes = resident_bytes(m, i) + m->groups[i].awaited_bytes + part;
-        capacity.peak_bytes = resident_bytes(m, i) + peak;
+        capacity.peak_bytes = resident_bytes(m, i) + min_u64(peak, peak_beside_others(m, i, now));
         executor_set_capacity(group_executor(node_group(m->node, i)), &capacity);
     }
 }

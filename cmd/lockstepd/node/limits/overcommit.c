@@ -3,12 +3,15 @@
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/limits/memory.h"
+#include "cmd/lockstepd/node/node.h"
 
 /* The data leaves a sixteenth of the budget, but at least this, up to a quarter. That is well above the margin at which
  * a follower of the same size would stop applying (outgrown.c). */
 #define MARGIN_BYTES ((uint64_t)16 * 1024 * 1024)
 /* The part of the margin that writes above the limit may take. */
 #define GRACE_PART 4u
+/* A group that keeps its size needs this much for the node's own entries. */
+#define IDLE_GROUP_BYTES ((uint64_t)64 * 1024)
 
 /* Buffers that will be freed keep the data from growing, but no key is evicted for them. */
 struct overcommit overcommit_measure(const struct node_memory *m, struct overcommit_data data, uint64_t safe_bytes)
@@ -29,4 +32,18 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
                                .grace_bytes = grace,
                                .resident_max = data.resident_bytes + saturating_sub(most + grace, data.logical_bytes),
                                .extra_bytes = saturating_sub(used + left, m->budget.bytes)};
+}
+
+/* Leaders decide independently, so each group may take an equal part of what is free. Only groups above an equal share
+ * of the default limit make up for what is lacking. */
+uint64_t overcommit_group_most(const struct node_memory *m, unsigned i, uint64_t all_bytes)
+{
+    const struct group_memory *g = &m->groups[i];
+    const uint64_t own = g->logical_bytes, most = m->overcommit.logical_max;
+    const uint64_t share = node_config(m->node)->maxmemory_default / m->budget.n_groups;
+    const uint64_t kept = min_u64(min_u64(own + IDLE_GROUP_BYTES, g->limit_bytes), share);
+    const uint64_t fits = all_bytes < most ? own + (most - all_bytes) / m->budget.n_groups
+                                           : memory_budget_fitting(most, own, all_bytes - own);
+
+    return max_u64(fits, max_u64(kept, 1));
 }

@@ -29,5 +29,7 @@ struct overcommit {
 /* Measures what fits beside `data`. The result is at least `safe_bytes`, the limit without overcommit. */
 struct overcommit overcommit_measure(const struct node_memory *memory, struct overcommit_data data,
                                      uint64_t safe_bytes);
+/* Returns the most that group `i` can hold, if all groups hold `all_bytes`. */
+uint64_t overcommit_group_most(const struct node_memory *memory, unsigned i, uint64_t all_bytes);
 
 #endif
