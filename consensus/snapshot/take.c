@@ -236,7 +236,8 @@ static void bound_memory(struct replica *r)
         t->hold.bytes = t->emitter.bytes;
         t->hold.until_us = replica_now_us(r) + HOLD_US;
     }
-    t->hold.is_on = t->holds_all ? t->state == TAKE_EMITTING : memory != REPLICA_VIEW_KEEPS_LITTLE && t->attempts.outruns > 0;
+    t->hold.is_on =
+        t->holds_all ? t->state == TAKE_EMITTING : memory != REPLICA_VIEW_KEEPS_LITTLE && t->attempts.outruns > 0;
     if (memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) {
         fail_outrun(r);
     }

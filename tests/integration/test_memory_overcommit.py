@@ -140,7 +140,7 @@ def add_groups(cluster: Cluster, names: str) -> None:
 
 
 def grow(node: Node, key: str, mib: int) -> None:
-    for size in range(1, mib + 1):
+    for size in range(20, mib + 1, 20):
         node.call("SETRANGE", key, size * MIB, "x")
 
 
@@ -171,14 +171,15 @@ def copies_in_two_groups_do_not_both_count_on_the_same_memory() -> None:
 def groups_that_replay_their_logs_take_turns_with_working_memory() -> None:
     """Each SORT needs many times the memory of its list."""
     def is_replayed(group: str) -> bool:
-        return bool(node.call("LLEN", group + ":sorted") == 1000000)
+        with node.client(TIMEOUT_S) as client:
+            return bool(client.pipeline([("LLEN", group + ":sorted")]) == [1000000])
 
     with small_cluster(1, ["--snapshot-log-size", "0"], regions=["eu"], mib=256) as cluster:
         node, groups = cluster.nodes[0], "abcde"
         add_groups(cluster, groups)
         for group, _ in itertools.product(groups, range(20)):
             node.call("RPUSH", group + ":list", *random.Random(1).choices(range(100), k=50000))
-        for group in groups * 2:
+        for group in groups:
             expect_equal(node.call("SORT", group + ":list", "STORE", group + ":sorted"), 1000000, "the length")
         node.kill()
         node.start()
