@@ -37,6 +37,11 @@
 #define FULL_PAUSE_US 10000000u
 #define FULL_PAUSE_TIMES 10u
 
+/* An overdue attempt that may hold entries waits for its permit so long, plus so many times as long as a snapshot
+ * takes. */
+#define RETRY_WAIT_US 10000000u
+#define RETRY_WAIT_TIMES 4u
+
 #define AGE_TIMES 20u
 #define SMALLER_PART 16u
 
@@ -269,6 +274,13 @@ bool replica_schedule_would_shrink(const struct replica *r)
     return r->schedule.dataset < r->schedule.newest.dataset - r->schedule.newest.dataset / SMALLER_PART;
 }
 
+/* The same entries outrun the snapshots of all members. If all held entries at once, none could take over. */
+static bool retry_waits(const struct replica *r, uint64_t now_us)
+{
+    return replica_take_was_outrun(r) &&
+           now_us < r->schedule.due_us + RETRY_WAIT_US + RETRY_WAIT_TIMES * snapshot_duration_us(r);
+}
+
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
 {
     struct replica_schedule *s = &r->schedule;
@@ -282,7 +294,7 @@ bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
     const enum snapshot_step step =
         snapshot_step(&need, PLANT(PLANT_SNAPSHOT_CROWD) ? SNAPSHOT_PERMIT_UNKNOWN : s->permit);
     const bool put_off = step == SNAPSHOT_WAITS && s->permit == SNAPSHOT_PERMIT_OTHER && !s->was_put_off;
-    const bool overdue = step == SNAPSHOT_OVERDUE && !PLANT(PLANT_SNAPSHOT_STARVED);
+    const bool overdue = step == SNAPSHOT_OVERDUE && !retry_waits(r, now_us) && !PLANT(PLANT_SNAPSHOT_STARVED);
 
     s->put_off += put_off;
     s->was_put_off = s->was_put_off || put_off;

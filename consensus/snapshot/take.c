@@ -431,6 +431,11 @@ bool replica_take_is_asked_for(const struct replica *r)
     return r->take.waiting != NULL;
 }
 
+bool replica_take_was_outrun(const struct replica *r)
+{
+    return r->take.attempts.outruns > 0;
+}
+
 uint64_t replica_take_retry_us(const struct replica *r)
 {
     return r->take.retry_us;

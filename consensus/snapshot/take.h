@@ -58,6 +58,7 @@ void replica_take_loaded(struct replica *r);
 
 /* For schedule.c. */
 bool replica_take_is_asked_for(const struct replica *r);
+bool replica_take_was_outrun(const struct replica *r); /* since the last complete snapshot */
 uint64_t replica_take_retry_us(const struct replica *r);
 uint64_t replica_take_last_us(const struct replica *r);
 uint64_t replica_take_took_us(const struct replica *r); /* the duration of the last snapshot, or 0 */

@@ -139,32 +139,25 @@ def add_groups(cluster: Cluster, names: str) -> None:
         run("prefix", "give", group + ":", group, "--addr", addr(cluster))
 
 
-def grow(node: Node, key: str, mib: int) -> None:
-    for size in range(20, mib + 1, 20):
-        node.call("SETRANGE", key, size * MIB, "x")
+@test
+def one_of_several_groups_may_take_most_of_the_free_memory_at_once() -> None:
+    with small_cluster(1, OVERCOMMIT, regions=["eu"], mib=256) as cluster:
+        add_groups(cluster, "ab")
+        expect_equal(cluster.nodes[0].call("SETRANGE", "a:x", 150 * MIB, "x"), 150 * MIB + 1, "the length")
+
+
+def add_numbers(node: Node, key: str, n: int) -> None:
+    for _ in range(n // 50000):
+        node.call("RPUSH", key, *random.Random(1).choices(range(100), k=50000))
 
 
 @test
-def copies_in_two_groups_do_not_both_count_on_the_same_memory() -> None:
-    """Either copy would fit alone."""
-    def copy(group: str) -> object:
-        with cluster.nodes[0].client(TIMEOUT_S) as client:
-            return client.pipeline([("COPY", group + ":x", group + ":y")])[0]
-
-    def leads(node: Node, group: str) -> bool:
-        leader = next(g["leader"] for g in node.status()["groups"] if g["name"] == group)
-        if leader and leader != node.id:
-            with contextlib.suppress(RespError):
-                cluster.node(leader).once("LOCKSTEP", "TRANSFER", node.id, "GROUP", group)
-        return bool(leader == node.id)
-
-    with (small_cluster(2, OVERCOMMIT, regions=["eu"] * 2, mib=512) as cluster,
-          concurrent.futures.ThreadPoolExecutor(2) as pool):
+def working_memory_is_free_again_for_the_next_command() -> None:
+    with small_cluster(1, ["--snapshot-log-size", "0"], regions=["eu"], mib=256) as cluster:
         add_groups(cluster, "ab")
-        for node, group in zip(cluster.nodes, "ab", strict=True):
-            grow(node, group + ":x", 140)
-            wait_for(lambda node=node, group=group: leads(node, group), timeout=TIMEOUT_S, what="the transfer")
-        expect_equal([str(reply)[:3] for reply in pool.map(copy, "ab")], ["OOM"] * 2, "the replies")
+        add_numbers(cluster.nodes[0], "a:list", 2500000)
+        for n in range(6):
+            expect_equal(cluster.nodes[0].call("SORT", "a:list", "LIMIT", 0, 1, "STORE", "a:first"), 1, f"reply {n}")
 
 
 @test
@@ -177,9 +170,8 @@ def groups_that_replay_their_logs_take_turns_with_working_memory() -> None:
     with small_cluster(1, ["--snapshot-log-size", "0"], regions=["eu"], mib=256) as cluster:
         node, groups = cluster.nodes[0], "abcde"
         add_groups(cluster, groups)
-        for group, _ in itertools.product(groups, range(20)):
-            node.call("RPUSH", group + ":list", *random.Random(1).choices(range(100), k=50000))
         for group in groups:
+            add_numbers(node, group + ":list", 1000000)
             expect_equal(node.call("SORT", group + ":list", "STORE", group + ":sorted"), 1000000, "the length")
         node.kill()
         node.start()

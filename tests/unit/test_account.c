@@ -190,19 +190,26 @@ END_TEST
 
 START_TEST(large_work_takes_turns_in_the_order_of_arrival)
 {
-    struct account_turn first = {0}, second = {0}, third = {0}, small = {0};
+    struct account_turn first = {0}, second = {0}, third = {0}, small = {0}, other = {0};
 
     ck_assert(account_turn_take(&account, &first, 50 * MIB));
     ck_assert(!account_turn_take(&account, &second, 50 * MIB));
     ck_assert(!account_turn_take(&account, &third, 50 * MIB));
-    ck_assert(account_turn_take(&account, &small, MIB));
+    ck_assert(account_turn_take(&account, &small, 20 * MIB));
+    ck_assert(!account_turn_take(&account, &other, 20 * MIB)); /* they would add up */
+    account_turn_end(&account, &other);
     account_turn_end(&account, &small);
+    ck_assert(account_turn_take(&account, &other, 20 * MIB));
+    account_turn_end(&account, &other);
     account_turn_end(&account, &first);
     ck_assert(!account_turn_take(&account, &first, 50 * MIB));
     account_turn_end(&account, &third); /* it has given up */
     ck_assert(account_turn_take(&account, &second, 50 * MIB));
     account_turn_end(&account, &second);
     ck_assert(account_turn_take(&account, &first, 50 * MIB));
+    ck_assert(account_has_running_work(&account));
+    account_turn_end(&account, &first);
+    ck_assert(!account_has_running_work(&account));
 }
 END_TEST
 

@@ -20,8 +20,8 @@
 /* The copies that a write has at its leader: in its entry, the log's buffer and the data. With many links, their queues
  * take more than the data and the client's buffer, which is free by then. */
 #define LEADER_COPIES 3u
-/* Work up to this part of the limit needs no turn. That of all groups then fits into the margin. */
-#define TURN_PART 256u
+/* The work without the turn may take this part of the limit together, which fits into the margin. */
+#define BESIDE_PART 32u
 
 thread_local uint64_t account_allocated_bytes;
 
@@ -227,7 +227,13 @@ static void set_claim(struct account *a, struct account_claim *claim, uint64_t b
 
 bool account_turn_take(struct account *a, struct account_turn *turn, uint64_t bytes)
 {
-    if (a == NULL || (!turn->is_queued && bytes <= a->limit_bytes / TURN_PART)) {
+    if (a == NULL) {
+        return true;
+    }
+    const uint64_t more = saturating_sub(bytes, turn->bytes);
+    if (!turn->is_queued && more <= saturating_sub(a->limit_bytes / BESIDE_PART, a->beside_bytes)) {
+        a->beside_bytes += more;
+        turn->bytes += more;
         return true;
     }
     if (!turn->is_queued) {
@@ -235,7 +241,7 @@ bool account_turn_take(struct account *a, struct account_turn *turn, uint64_t by
         while (*last != NULL) {
             last = &(*last)->next;
         }
-        *turn = (struct account_turn){.is_queued = true};
+        turn->is_queued = true;
         *last = turn;
     }
     return a->turns == turn;
@@ -243,13 +249,14 @@ bool account_turn_take(struct account *a, struct account_turn *turn, uint64_t by
 
 void account_turn_leave(struct account *a, struct account_turn *turn)
 {
-    struct account_turn **link = &a->turns;
-
-    while (*link != turn) {
-        link = &(*link)->next;
+    for (struct account_turn **link = &a->turns; *link != NULL; link = &(*link)->next) {
+        if (*link == turn) {
+            *link = turn->next;
+            break;
+        }
     }
-    *link = turn->next;
-    turn->is_queued = false;
+    a->beside_bytes -= turn->bytes;
+    *turn = (struct account_turn){0};
 }
 
 bool account_claim_check(struct account *a, struct account_claim *claim, uint64_t now_us)

@@ -26,10 +26,11 @@
 /* What this thread has ever allocated (heap.c). It tells when the balance is due to be measured, whoever has grown. */
 extern thread_local uint64_t account_allocated_bytes;
 
-/* A place in the queue of work that needs much memory while it runs. Starts as zeros. */
+/* The working memory of an entry, or of a measured write. Starts as zeros. */
 struct account_turn {
     /* private */
     struct account_turn *next;
+    uint64_t bytes; /* its part of account.beside_bytes */
     bool is_queued;
 };
 
@@ -66,6 +67,7 @@ struct account {
     uint64_t trimmed_bytes;     /* what the process used after that */
     uint64_t tickets;           /* handed out to writers that had to wait */
     struct account_turn *turns; /* the first has the turn */
+    uint64_t beside_bytes;      /* the working memory that was taken without the turn */
     struct account_waiter {     /* the write that has waited longest. No other large one passes it */
         uint64_t ticket, bytes; /* `ticket` is 0 if there is none */
         bool was_seen;          /* since the last tick. Otherwise it has gone */
@@ -131,9 +133,15 @@ bool account_turn_take(struct account *account, struct account_turn *turn, uint6
 void account_turn_leave(struct account *account, struct account_turn *turn);
 static inline void account_turn_end(struct account *account, struct account_turn *turn)
 {
-    if (turn->is_queued) {
+    if (turn->is_queued || turn->bytes != 0) {
         account_turn_leave(account, turn);
     }
+}
+
+/* True if a command holds memory that it will free when it ends. */
+static inline bool account_has_running_work(const struct account *account)
+{
+    return account->claimed_bytes != 0 || account->beside_bytes != 0 || account->turns != NULL;
 }
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged

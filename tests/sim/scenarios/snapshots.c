@@ -282,67 +282,104 @@ static void snapshot_members(struct sim_cluster *cluster)
     step_require(cluster, installs(cluster) > 6, "nodes started from snapshots");
 }
 
-/* Stands between the replica and the snapshots of one node, which has no memory for old values. */
-static struct {
+/* Stands between a replica and the snapshots of its node, which has no memory for old values. */
+static struct scarce {
     struct replica_fsm_snapshots real;
     const struct sim_node *node;
     const struct sim_world *world;
-    uint64_t began_us, revision; /* of the running snapshot */
+    void *cut;                   /* the running snapshot, or NULL */
+    uint64_t began_us, revision; /* when it began */
     bool is_sudden;              /* any entry takes too much at once */
-} scarce;
+} scarce[3];
 
 static void *scarce_begin(void *ctx, struct replica_view *cut)
 {
-    scarce.revision = store_revision(scarce.node->store);
-    scarce.began_us = scarce.world->now_us;
-    return scarce.real.view_begin(ctx, cut);
+    struct scarce *s = scarce;
+
+    while (s->real.ctx != ctx) {
+        s++;
+    }
+    s->revision = store_revision(s->node->store);
+    s->began_us = s->world->now_us;
+    s->cut = s->real.view_begin(ctx, cut);
+    return s;
 }
 
-static bool scarce_has_changed(void)
+static bool scarce_has_changed(const struct scarce *s)
 {
-    return store_revision(scarce.node->store) != scarce.revision;
+    return store_revision(s->node->store) != s->revision;
 }
 
 /* Each snapshot takes three seconds. */
 static enum replica_view_state scarce_step(void *cut, size_t bytes_max,
                                            void (*emit)(void *ctx, const void *data, size_t len), void *ctx)
 {
-    if (scarce.is_sudden && scarce_has_changed()) {
+    const struct scarce *s = cut;
+
+    if (s->is_sudden && scarce_has_changed(s)) {
         return REPLICA_VIEW_OVERFLOW;
     }
-    return scarce.world->now_us < scarce.began_us + UINT64_C(3) * SECOND
-               ? REPLICA_VIEW_WAITS
-               : scarce.real.view_step(cut, bytes_max, emit, ctx);
+    return s->world->now_us < s->began_us + UINT64_C(3) * SECOND ? REPLICA_VIEW_WAITS
+                                                                 : s->real.view_step(s->cut, bytes_max, emit, ctx);
+}
+
+static size_t scarce_pending(const void *cut)
+{
+    (void)cut;
+    return 0;
 }
 
 static enum replica_view_memory scarce_memory(void *cut)
 {
-    (void)cut;
-    return !scarce.is_sudden && scarce_has_changed() ? REPLICA_VIEW_KEEPS_TOO_MUCH : REPLICA_VIEW_KEEPS_LITTLE;
+    const struct scarce *s = cut;
+
+    return !s->is_sudden && scarce_has_changed(s) ? REPLICA_VIEW_KEEPS_TOO_MUCH : REPLICA_VIEW_KEEPS_LITTLE;
 }
 
-static bool scarce_has_snapshot(struct sim_cluster *cluster, void *node)
+static void scarce_end(void *cut)
 {
-    return step_info(cluster, *(const unsigned *)node).snapshots_taken > 0;
+    struct scarce *s = cut;
+
+    s->real.view_end(s->cut);
+    s->cut = NULL;
+}
+
+static bool all_have_snapshots(struct sim_cluster *cluster, void *unused)
+{
+    unsigned taken = 0, holding = 0;
+
+    (void)unused;
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        taken += step_info(cluster, i).snapshots_taken > 0;
+        holding += scarce[i].cut != NULL && cluster->world->now_us > scarce[i].began_us + SECOND;
+    }
+    step_require(cluster, holding <= 1, "the nodes hold entries one after the other");
+    return taken == cluster->n_nodes;
 }
 
 static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
 {
-    unsigned leader = step_leader(cluster);
-    struct sim_node *node = &cluster->nodes[leader];
+    uint64_t handovers = 0;
 
     write_content(cluster, 0);
-    scarce.real = node->fsm_snapshots;
-    scarce.node = node;
-    scarce.world = cluster->world;
-    scarce.is_sudden = is_sudden;
-    node->fsm_snapshots.view_begin = scarce_begin;
-    node->fsm_snapshots.view_step = scarce_step;
-    node->fsm_snapshots.view_memory = scarce_memory;
-    configure(cluster, 16 * KIB, 0, 64 * KIB);
-    sim_cluster_expect(cluster, scarce_has_snapshot, &leader, 60 * SECOND, "snapshots", "a snapshot ends under load");
-    step_require(cluster, step_info(cluster, leader).snapshots_failed >= 2, "two attempts were given up");
-    step_require(cluster, (step_leader(cluster) != leader) == (cluster->n_nodes > 1), "the leader has handed over");
+    configure(cluster, 0, 0, 0);
+    sim_cluster_run(cluster, SECOND);
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        struct sim_node *node = &cluster->nodes[i];
+        scarce[i] = (struct scarce){node->fsm_snapshots, node, cluster->world, .is_sudden = is_sudden};
+        node->fsm_snapshots.view_begin = scarce_begin;
+        node->fsm_snapshots.view_step = scarce_step;
+        node->fsm_snapshots.view_pending = scarce_pending;
+        node->fsm_snapshots.view_memory = scarce_memory;
+        node->fsm_snapshots.view_end = scarce_end;
+    }
+    configure(cluster, 16 * KIB, 0, UINT64_MAX);
+    sim_cluster_expect(cluster, all_have_snapshots, NULL, 60 * SECOND, "snapshots", "snapshots end under load");
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        handovers += replica_last_handover(cluster->nodes[i].replica)->count;
+    }
+    step_require(cluster, (handovers > 0) == (cluster->n_nodes > 1), "a leader hands over instead of holding writes");
+    configure(cluster, 0, 0, UINT64_MAX);
     step_expect_write(cluster, 6 * SECOND, "writes go on");
 }
 
@@ -371,9 +408,9 @@ const struct sim_scenario sim_scenarios_snapshots[] = {
     {"snapshot-full", "the disk fills up while a snapshot is written", 3, 0, snapshot_full},
     {"snapshot-members", "nodes restart from snapshots that were taken between changes of the configuration", 4, 0,
      snapshot_members},
-    {"snapshot-hold", "writes wait for the leader's snapshot: it hands over, and takes it as a follower", 3, 0,
+    {"snapshot-hold", "entries wait for snapshots, at one node at a time; a leader hands over first", 3, 0,
      snapshot_hold},
-    {"snapshot-outrun", "any entry ends a single node's snapshot: an overdue one lets them all wait", 1, 0,
-     snapshot_outrun},
+    {"snapshot-outrun", "any entry ends a snapshot: an overdue one lets them all wait", 3, 0, snapshot_outrun},
+    {"snapshot-outrun-one", "the same at a single node, which can't hand over", 1, 0, snapshot_outrun},
     {0},
 };

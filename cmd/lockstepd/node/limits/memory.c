@@ -131,7 +131,7 @@ static void tick_account(struct node_memory *m, uint64_t work)
     const uint64_t limit = memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes);
 
     account_tick(&m->account, limit + m->overcommit.extra_bytes, m->held_bytes);
-    if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
+    if (!account_has_running_work(&m->account) && work < m->budget.bytes / IDLE_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes + m->kernel_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
         for (unsigned i = 0; i < m->budget.n_groups; i++) {
@@ -480,12 +480,12 @@ static uint64_t burst_bytes(const struct node_memory *m)
 }
 
 /* Returns the working memory that group `i` may count on, if the other groups grow to their limits meanwhile. All
- * groups have `resident` bytes now. */
+ * groups have `resident` bytes now. With overcommit, the others' limits would leave nothing. */
 static uint64_t peak_beside_others(const struct node_memory *m, unsigned i, uint64_t resident)
 {
     uint64_t others = 0;
 
-    for (unsigned j = 0; j < node_groups(m->node); j++) {
+    for (unsigned j = 0; j < node_groups(m->node) && !node_memory_is_overcommitted(m); j++) {
         const bool may_grow = j != i && !group_is_retired(node_group(m->node, j));
         others += may_grow ? saturating_sub(m->groups[j].limit_bytes, m->groups[j].logical_bytes) : 0;
     }
@@ -506,9 +506,8 @@ static void set_capacities(const struct node_memory *m)
         awaited += m->groups[i].awaited_bytes;
         spillable += m->groups[i].spillable_bytes;
     }
-    const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited),
-                                  saturating_sub(m->overcommit.resident_max, now)) /
-                          m->budget.n_groups;
+    const uint64_t part = min_u64(saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups,
+                                  saturating_sub(m->overcommit.resident_max, now));
     const uint64_t peak = saturating_sub(least->peak_free + before, now);
     const uint64_t disk = saturating_sub(least->bound.tier_bytes, spillable) / m->budget.n_groups;
     struct executor_capacity capacity = {.is_tiered = least->is_tiered,

@@ -34,16 +34,14 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
                                .extra_bytes = saturating_sub(used + left, m->budget.bytes)};
 }
 
-/* Leaders decide independently, so each group may take an equal part of what is free. Only groups above an equal share
- * of the default limit make up for what is lacking. */
+/* A group may take all that is free: an equal part would refuse large writes that the operator's limit allows. Only
+ * groups above an equal share of the default limit make up for what is lacking. */
 uint64_t overcommit_group_most(const struct node_memory *m, unsigned i, uint64_t all_bytes)
 {
     const struct group_memory *g = &m->groups[i];
-    const uint64_t own = g->logical_bytes, most = m->overcommit.logical_max;
+    const uint64_t own = g->logical_bytes;
     const uint64_t share = node_config(m->node)->maxmemory_default / m->budget.n_groups;
     const uint64_t kept = min_u64(min_u64(own + IDLE_GROUP_BYTES, g->limit_bytes), share);
-    const uint64_t fits = all_bytes < most ? own + (most - all_bytes) / m->budget.n_groups
-                                           : memory_budget_fitting(most, own, all_bytes - own);
 
-    return max_u64(fits, max_u64(kept, 1));
+    return max_u64(memory_budget_fitting(m->overcommit.logical_max, own, all_bytes - own), max_u64(kept, 1));
 }
