@@ -188,7 +188,7 @@ bool replica_handover_for_snapshot(struct replica *r)
         return false;
     }
     for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
-        if (is_fit(r, peer) && peer->heartbeat_ack.applied > r->apply.index && !peer->schedule.claim.writes) {
+        if (is_fit(r, peer) && peer->heartbeat_ack.applied > r->apply.index && !replica_schedule_peer_writes(peer)) {
             return replica_transfer_away(r, peer->id, HANDOVER_SLOW,
                                          "writes waited for its snapshot, for lack of memory or of a faster disk");
         }

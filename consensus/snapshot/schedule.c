@@ -192,6 +192,11 @@ void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
     claim->writes = heartbeat_ack->snapshot_writes;
 }
 
+bool replica_schedule_peer_writes(const struct replica_peer *peer)
+{
+    return peer->schedule.claim.writes;
+}
+
 void replica_schedule_unlinked(struct replica_peer *peer)
 {
     peer->schedule.claim.waits = false;

@@ -94,6 +94,8 @@ def connect_until_evicted(kernel_bytes: int) -> tuple[int, int]:
         links: list[socket.socket] = []
         while b"evicted_clients:0" in first.call("INFO", "stats"):
             links += [stack.enter_context(socket.create_connection((HOST, node.port))) for _ in range(50)]
+            for _ in range(128):  # after this much traffic the node measures, so it is at most one batch behind
+                first.call("ECHO", bytes(8192))
         return sum(map(is_connected, links)), len(links)
 
 
