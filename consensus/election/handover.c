@@ -182,18 +182,23 @@ static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
     }
 }
 
+/* A successor that waits for its own snapshot would soon hand over again, so others are preferred. */
 bool replica_handover_for_snapshot(struct replica *r)
 {
+    uint64_t to = 0;
+
     if (!replica_is_leader(r) || r->config.keeps_leading) {
         return false;
     }
     for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
-        if (is_fit(r, peer) && peer->heartbeat_ack.applied > r->apply.index && !replica_schedule_peer_writes(peer)) {
-            return replica_transfer_away(r, peer->id, HANDOVER_SLOW,
-                                         "writes waited for its snapshot, for lack of memory or of a faster disk");
+        const struct snapshot_claim claim = replica_schedule_claim_of(peer);
+        if (is_fit(r, peer) && peer->heartbeat_ack.applied > r->apply.index && !claim.writes &&
+            (to == 0 || !claim.waits)) {
+            to = peer->id;
         }
     }
-    return false;
+    return to != 0 && replica_transfer_away(r, to, HANDOVER_SLOW,
+                                            "writes waited for its snapshot, for lack of memory or of a faster disk");
 }
 
 /* A leader without a working majority can't hand over, since its last entries don't commit. And its heartbeats keep the

@@ -22,6 +22,7 @@
  *   iteration or gives the permit up. If it still needs one, it asks again in its next response.
  * - A new leader gives no permit during its first election timeout. The leader also waits that long before it takes the
  *   permit itself. By then it knows who else needs a snapshot or is writing one.
+ * - Nor does the permit move during a transfer of leadership: the successor would have to give its snapshot up.
  * - A member counts as waiting only while responses arrive from it. It counts as writing until the link to it breaks.
  *
  * If there is no leader, if a member never finishes, or if links break, members only wait longer.
@@ -192,9 +193,9 @@ void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
     claim->writes = heartbeat_ack->snapshot_writes;
 }
 
-bool replica_schedule_peer_writes(const struct replica_peer *peer)
+struct snapshot_claim replica_schedule_claim_of(const struct replica_peer *peer)
 {
-    return peer->schedule.claim.writes;
+    return peer->schedule.claim;
 }
 
 void replica_schedule_unlinked(struct replica_peer *peer)
@@ -226,7 +227,8 @@ static void arrange(struct replica *r, uint64_t now_us)
             claims[n++].waits = peer->schedule.claim.waits && now_us < peer->heartbeat_ack.us + keep_lead_us;
         }
     }
-    if (n > 0 && now_us < s->lead_us + keep_lead_us && !PLANT(PLANT_SNAPSHOT_HASTY)) {
+    if ((n > 0 && now_us < s->lead_us + keep_lead_us && !PLANT(PLANT_SNAPSHOT_HASTY)) ||
+        replica_transfer_target(r) != 0) {
         return;
     }
     const bool waits = s->due && (n == 0 || now_us >= s->due_us + keep_lead_us);

@@ -64,7 +64,7 @@ void replica_schedule_receive_permit(struct replica *r, enum snapshot_permit per
 enum snapshot_permit replica_schedule_permit_of(const struct replica *r, uint64_t id);
 void replica_schedule_receive_ack(struct replica *r, struct replica_peer *peer,
                                   const struct message_heartbeat_ack *heartbeat_ack);
-bool replica_schedule_peer_writes(const struct replica_peer *peer); /* a snapshot, by its last response */
+struct snapshot_claim replica_schedule_claim_of(const struct replica_peer *peer); /* by its last response */
 void replica_schedule_unlinked(struct replica_peer *peer);
 void replica_schedule_lead_begins(struct replica *r);
 

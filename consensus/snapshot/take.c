@@ -207,8 +207,8 @@ static void emit_pending(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* Leadership can't be transferred while proposals wait, so the attempt ends. It does so once only: leadership may come
- * back, and the log must be compacted all the same. */
+/* A leader can neither begin to serve nor hand over while it holds, so the attempt ends. Leadership may come back, and
+ * the log must be compacted all the same: handovers are limited. */
 static void end_long_hold(struct replica *r)
 {
     struct replica_take *t = &r->take;
@@ -217,9 +217,11 @@ static void end_long_hold(struct replica *r)
     if (now_us >= t->hold.until_us) {
         t->attempts.outruns = 1;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "the disk took none of it for 5 s, while writes waited");
-    } else if (!t->attempts.has_handed_over && now_us >= t->hold.since_us + replica_timeout_us(r) / 2 &&
+    } else if (replica_leads(r) && !replica_is_ready(r) && replica_halted_index(r) == 0) {
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, "this node was elected while entries waited for it");
+    } else if (t->attempts.handovers < r->members.n_voters && now_us >= t->hold.since_us + replica_timeout_us(r) / 2 &&
                replica_handover_for_snapshot(r)) {
-        t->attempts.has_handed_over = true;
+        t->attempts.handovers++;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes had to wait for it");
     }
 }

@@ -32,9 +32,9 @@ struct replica_take {
     bool waits;     /* the state machine is not ready (REPLICA_VIEW_WAITS) */
     bool holds_all; /* no entry is applied until this attempt has emitted the dataset */
     struct take_attempts {
-        unsigned outruns;     /* how many of them writes have outrun */
-        bool has_handed_over; /* this node has given up leadership to spare clients a hold */
-    } attempts;               /* those since the last complete snapshot */
+        unsigned outruns;   /* how many of them writes have outrun */
+        unsigned handovers; /* how often this node has given up leadership to spare clients a hold */
+    } attempts;             /* those since the last complete snapshot */
     struct env_timer timer;
 
     struct replica_snapshot_request *requests; /* requests that this snapshot serves */

@@ -344,6 +344,12 @@ static void scarce_end(void *cut)
     s->cut = NULL;
 }
 
+/* Other attempts end sooner. */
+static bool scarce_holds(const struct scarce *s)
+{
+    return s->cut != NULL && s->world->now_us > s->began_us + SECOND / 2;
+}
+
 static bool all_have_snapshots(struct sim_cluster *cluster, void *unused)
 {
     unsigned taken = 0, holding = 0;
@@ -351,16 +357,14 @@ static bool all_have_snapshots(struct sim_cluster *cluster, void *unused)
     (void)unused;
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         taken += step_info(cluster, i).snapshots_taken > 0;
-        holding += scarce[i].cut != NULL && cluster->world->now_us > scarce[i].began_us + SECOND;
+        holding += scarce_holds(&scarce[i]);
     }
     step_require(cluster, holding <= 1, "the nodes hold entries one after the other");
     return taken == cluster->n_nodes;
 }
 
-static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
+static void begin_scarce(struct sim_cluster *cluster, bool is_sudden)
 {
-    uint64_t handovers = 0;
-
     write_content(cluster, 0);
     configure(cluster, 0, 0, 0);
     sim_cluster_run(cluster, SECOND);
@@ -374,6 +378,13 @@ static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
         node->fsm_snapshots.view_end = scarce_end;
     }
     configure(cluster, 16 * KIB, 0, UINT64_MAX);
+}
+
+static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
+{
+    uint64_t handovers = 0;
+
+    begin_scarce(cluster, is_sudden);
     sim_cluster_expect(cluster, all_have_snapshots, NULL, 60 * SECOND, "snapshots", "snapshots end under load");
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         handovers += replica_last_handover(cluster->nodes[i].replica)->count;
@@ -381,6 +392,33 @@ static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
     step_require(cluster, (handovers > 0) == (cluster->n_nodes > 1), "a leader hands over instead of holding writes");
     configure(cluster, 0, 0, UINT64_MAX);
     step_expect_write(cluster, 6 * SECOND, "writes go on");
+}
+
+static bool follower_holds(struct sim_cluster *cluster, void *node)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        if (scarce_holds(&scarce[i]) && sim_cluster_leader(cluster) >= 0 && sim_cluster_leader(cluster) != (int)i) {
+            *(unsigned *)node = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void snapshot_elected(struct sim_cluster *cluster)
+{
+    unsigned node = 0;
+
+    begin_scarce(cluster, true);
+    if (!sim_cluster_expect(cluster, follower_holds, &node, 60 * SECOND, "scenario", "a follower holds entries")) {
+        return;
+    }
+    step_require(cluster, replica_transfer(cluster->nodes[step_leader(cluster)].replica, node + 1) == REPLICA_OK,
+                 "the transfer begins");
+    sim_cluster_expect(cluster, step_leads, &node, 2 * SECOND, "liveness", "the node leads before its snapshot ends");
+    step_expect_write(cluster, SECOND / 2, "the new leader serves");
+    step_require(cluster, step_info(cluster, node).snapshots_taken == 0, "it has given up its attempt");
+    configure(cluster, 0, 0, UINT64_MAX);
 }
 
 static void snapshot_hold(struct sim_cluster *cluster)
@@ -411,6 +449,8 @@ const struct sim_scenario sim_scenarios_snapshots[] = {
     {"snapshot-hold", "entries wait for snapshots, at one node at a time; a leader hands over first", 3, 0,
      snapshot_hold},
     {"snapshot-outrun", "any entry ends a snapshot: an overdue one lets them all wait", 3, 0, snapshot_outrun},
-    {"snapshot-outrun-one", "the same at a single node, which can't hand over", 1, 0, snapshot_outrun},
+    {"snapshot-elected", "a follower is elected while entries wait for its snapshot", 3, 0, snapshot_elected},
+    {"snapshot-outrun-one", "any entry ends the snapshot of a single node, which can't hand over", 1, 0,
+     snapshot_outrun},
     {0},
 };

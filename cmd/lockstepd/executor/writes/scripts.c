@@ -415,6 +415,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         }
     }
     s->running = (struct scripts_request){0};
+    account_turn_end(ex->config.account, &s->turn); /* what follows may wait for other shards */
     store_entry_reader_fini(&reader);
     if (lane != NULL) {
         return attempt_end_pass(ex, lane, effects);
@@ -460,7 +461,6 @@ struct store_added scripts_end_speculation(struct executor *ex)
 
     store_speculation_end(s->engine);
     account_claim_end(ex->config.account, &s->claim);
-    account_turn_end(ex->config.account, &s->turn);
     return growth;
 }
 
