@@ -93,6 +93,7 @@ static void fail(struct replica *r, enum replica_status status, uint64_t retry_u
                   (unsigned long long)r->take.info.index, why, (unsigned long long)(retry_us / 1000000));
     r->take.failed++;
     r->take.retry_us = replica_now_us(r) + retry_us;
+    r->take.retry_term = 0;
     drop_work(r);
     snapshot_requests_answer(&r->take.requests, status, NULL);
 }
@@ -217,12 +218,14 @@ static void end_long_hold(struct replica *r)
     if (now_us >= t->hold.until_us) {
         t->attempts.outruns = 1;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "the disk took none of it for 5 s, while writes waited");
-    } else if (replica_leads(r) && !replica_is_ready(r) && replica_halted_index(r) == 0) {
+    } else if (replica_leads(r) && !replica_is_ready(r) && replica_halted_index(r) == 0 &&
+               r->apply.index < r->log.commit) {
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "this node was elected while entries waited for it");
     } else if (t->attempts.handovers < r->members.n_voters && now_us >= t->hold.since_us + replica_timeout_us(r) / 2 &&
                replica_handover_for_snapshot(r)) {
         t->attempts.handovers++;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes had to wait for it");
+        t->retry_term = r->core.term; /* as a follower it must ask for the permit before its successor takes that */
     }
 }
 
@@ -440,7 +443,7 @@ bool replica_take_was_outrun(const struct replica *r)
 
 uint64_t replica_take_retry_us(const struct replica *r)
 {
-    return r->take.retry_us;
+    return r->take.retry_term == 0 || r->take.retry_term == r->core.term ? r->take.retry_us : 0;
 }
 
 uint64_t replica_take_last_us(const struct replica *r)

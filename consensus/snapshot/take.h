@@ -40,6 +40,7 @@ struct replica_take {
     struct replica_snapshot_request *requests; /* requests that this snapshot serves */
     struct replica_snapshot_request *waiting;  /* requests for the next snapshot */
     uint64_t retry_us;                         /* after a failure, no snapshot begins before this instant */
+    uint64_t retry_term;                       /* if not 0, that holds only in this term */
     uint64_t last_us;                          /* when the last snapshot was finished, or this node started */
     uint64_t taken, failed, took_us, slice_max_us;
 };

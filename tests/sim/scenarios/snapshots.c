@@ -352,15 +352,21 @@ static bool scarce_holds(const struct scarce *s)
 
 static bool all_have_snapshots(struct sim_cluster *cluster, void *unused)
 {
-    unsigned taken = 0, holding = 0;
+    unsigned lacking = 0, holding = 0;
 
     (void)unused;
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        taken += step_info(cluster, i).snapshots_taken > 0;
-        holding += scarce_holds(&scarce[i]);
+        const struct replica_info info = step_info(cluster, i);
+        const bool holds = scarce_holds(&scarce[i]);
+        lacking += cluster->nodes[i].state == SIM_NODE_UP && info.snapshots_taken == 0;
+        holding += holds;
+        step_require(cluster,
+                     !holds || info.role != REPLICA_LEADER || cluster->n_nodes == 1 ||
+                         cluster->world->now_us < scarce[i].began_us + UINT64_C(2) * SECOND,
+                     "a leader does not hold entries for long");
     }
     step_require(cluster, holding <= 1, "the nodes hold entries one after the other");
-    return taken == cluster->n_nodes;
+    return lacking == 0;
 }
 
 static void begin_scarce(struct sim_cluster *cluster, bool is_sudden)
@@ -380,14 +386,14 @@ static void begin_scarce(struct sim_cluster *cluster, bool is_sudden)
     configure(cluster, 16 * KIB, 0, UINT64_MAX);
 }
 
-static void run_scarce(struct sim_cluster *cluster, bool is_sudden)
+static void expect_scarce_snapshots(struct sim_cluster *cluster)
 {
     uint64_t handovers = 0;
 
-    begin_scarce(cluster, is_sudden);
     sim_cluster_expect(cluster, all_have_snapshots, NULL, 60 * SECOND, "snapshots", "snapshots end under load");
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        handovers += replica_last_handover(cluster->nodes[i].replica)->count;
+        handovers +=
+            cluster->nodes[i].state == SIM_NODE_UP ? replica_last_handover(cluster->nodes[i].replica)->count : 0;
     }
     step_require(cluster, (handovers > 0) == (cluster->n_nodes > 1), "a leader hands over instead of holding writes");
     configure(cluster, 0, 0, UINT64_MAX);
@@ -423,12 +429,28 @@ static void snapshot_elected(struct sim_cluster *cluster)
 
 static void snapshot_hold(struct sim_cluster *cluster)
 {
-    run_scarce(cluster, false);
+    begin_scarce(cluster, false);
+    expect_scarce_snapshots(cluster);
 }
 
 static void snapshot_outrun(struct sim_cluster *cluster)
 {
-    run_scarce(cluster, true);
+    begin_scarce(cluster, true);
+    expect_scarce_snapshots(cluster);
+}
+
+/* The leader's retry comes while the follower pauses before its own. */
+static void snapshot_hold_two(struct sim_cluster *cluster)
+{
+    begin_scarce(cluster, false);
+    const unsigned leader = step_leader(cluster), late = (leader + 1) % 3, down = (leader + 2) % 3;
+
+    sim_node_crash(&cluster->nodes[down]);
+    step_configure_snapshots_of(cluster, late, &(struct replica_snapshot_config){0});
+    sim_cluster_run(cluster, UINT64_C(2) * SECOND);
+    configure(cluster, 16 * KIB, 0, UINT64_MAX);
+    expect_scarce_snapshots(cluster);
+    sim_node_start(&cluster->nodes[down]);
 }
 
 const struct sim_scenario sim_scenarios_snapshots[] = {
@@ -448,6 +470,7 @@ const struct sim_scenario sim_scenarios_snapshots[] = {
      snapshot_members},
     {"snapshot-hold", "entries wait for snapshots, at one node at a time; a leader hands over first", 3, 0,
      snapshot_hold},
+    {"snapshot-hold-two", "the same for two voters, which must not just swap leadership", 3, 0, snapshot_hold_two},
     {"snapshot-outrun", "any entry ends a snapshot: an overdue one lets them all wait", 3, 0, snapshot_outrun},
     {"snapshot-elected", "a follower is elected while entries wait for its snapshot", 3, 0, snapshot_elected},
     {"snapshot-outrun-one", "any entry ends the snapshot of a single node, which can't hand over", 1, 0,
