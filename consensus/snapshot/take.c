@@ -225,7 +225,7 @@ static void end_long_hold(struct replica *r)
                replica_handover_for_snapshot(r)) {
         t->attempts.handovers++;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes had to wait for it");
-        t->retry_term = r->core.term; /* as a follower it must ask for the permit before its successor takes that */
+        t->retry_term = r->core.term; /* the next attempt must come before the successor's, or they would swap again */
     }
 }
 
