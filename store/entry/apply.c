@@ -374,6 +374,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     store->running.before = pause_totals(store);
     store->running.applying = true;
     store->running.expected_bytes = 0;
+    store->running.held_bytes = memory_bytes(store->memory);
     (void)pause_after(store, KEYSPACE_WORK_KEY + len);
     note_level(store, &entry);
     advance(store, &entry, UINT64_MAX);

@@ -110,6 +110,11 @@ uint64_t store_expected_bytes(const struct store *store)
     return store->running.expected_bytes;
 }
 
+bool store_entry_grows(const struct store *store)
+{
+    return store->running.expected_bytes != 0 || memory_bytes(store->memory) >= store->running.held_bytes + PAUSE_EVERY;
+}
+
 void store_add_work(struct store *store, uint64_t bytes)
 {
     store->local.work += bytes;

@@ -106,6 +106,7 @@ struct store_running {
     uint64_t origin_ms;           /* see keyspace_deadline_after; 0, except during a batch across shards */
     struct dataset_totals before; /* the totals before the running entry */
     uint64_t expected_bytes;      /* see store_expected_bytes */
+    uint64_t held_bytes;          /* memory_bytes when the entry began */
     bool has_mismatch;            /* effects in the running entry did not match their logged checksum */
     struct expansion *expansion;  /* the expanded running record (entry/expansion.h); NULL if it is plain */
     /* The command, for store/effect.h */

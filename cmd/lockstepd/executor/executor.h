@@ -239,6 +239,12 @@ void executor_set_capacity(struct executor *executor, const struct executor_capa
 uint64_t executor_flying_bytes(const struct executor *executor);
 /* Returns the size of the largest write for which keys are being evicted, or have just been, or 0. */
 uint64_t executor_awaited_bytes(const struct executor *executor);
+/* Returns about the store_resident_memory that the dataset will have when all accepted writes are applied. */
+uint64_t executor_expected_bytes(const struct executor *executor);
+/* Writes wait if they would take executor_expected_bytes above `bytes`, unless that is 0. */
+void executor_set_allowance(struct executor *executor, uint64_t bytes);
+/* Returns what the largest write adds that waits for that, or that has waited and is not admitted yet; 0: none. */
+uint64_t executor_wanted_bytes(const struct executor *executor);
 /* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_configure(struct executor *executor, const struct executor_settings *settings);

@@ -210,6 +210,7 @@ struct exec_history {
     uint32_t ticket;      /* its ticket once it has met a lock (transactions/one_shot/reservations.h), or 0 */
     bool is_metered;      /* a pass has counted it as a command (transactions/one_shot/attempt.h) */
     bool is_prefetched;   /* the reads of its cold values have been started (work/cold.h) */
+    bool is_held_back;    /* its last speculation passed the group's allowance (admission/allowance.h) */
     bool has_met_backlog; /* its last speculation met overdue expiry work (writes/reclaim.h) */
 };
 

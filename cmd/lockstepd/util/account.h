@@ -41,6 +41,7 @@ struct account {
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
     uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void (*measured)(void *ctx);    /* `used_bytes` is new, so limits that follow from it are due. Optional */
+    bool (*may_grow)(void *ctx);    /* for account_lets_entry_grow. Optional */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
     /* The next four follow from the memory of all voters; 0: there is no bound. */
@@ -136,6 +137,13 @@ static inline void account_turn_end(struct account *account, struct account_turn
     if (turn->is_queued || turn->bytes != 0) {
         account_turn_leave(account, turn);
     }
+}
+
+/* Call it at each pause point of an entry that takes memory. If it returns false, the entry must pause, and ask again.
+ */
+static inline bool account_lets_entry_grow(struct account *account)
+{
+    return account == NULL || account->may_grow == NULL || account->may_grow(account->ctx);
 }
 
 /* True if a command holds memory that it will free when it ends. */

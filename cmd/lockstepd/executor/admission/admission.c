@@ -50,6 +50,15 @@ static uint64_t expected_size(const struct executor *ex)
     return saturating_sub(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
 }
 
+uint64_t executor_expected_bytes(const struct executor *ex)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return saturating_sub(store_resident_memory(ex->config.store, a->capacity.is_tiered) + in_flight(ex) +
+                              saturating_sub(a->reserved.resident_bytes, a->reserved.bytes),
+                          a->evicting_bytes);
+}
+
 /* Returns how much of `limit`, one of those in executor_capacity, the applied data leaves free. */
 static uint64_t resident_free(const struct executor *ex, uint64_t limit)
 {
@@ -162,8 +171,9 @@ void admission_update(struct executor *ex)
         saturating_sub(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next + unmet_bytes(ex));
 
     a->lacks_buffers = lacks_buffers(ex);
-    a->loose_resident_bytes =
-        resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
+    a->loose_resident_bytes = min_u64(resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)),
+                                      resident_free(ex, ex->writes.allowance.bytes)) /
+                              LOOSE_PART;
     a->plenty_bytes = min_u64(saturating_sub(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
                               min_u64(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
     if (ex->eviction.limits.limited != 0 || counts_all_writes(ex) || !account_has_plenty(ex->config.account, next)) {
@@ -469,7 +479,8 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
     if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
         return error;
     }
-    if (ex->writes.queue_bytes > ex->config.queue_bytes_max && !admitted->takes_turns) {
+    if ((ex->writes.queue_bytes > ex->config.queue_bytes_max && !admitted->takes_turns) ||
+        (needs && ex->writes.allowance.bytes != 0 && !allowance_admits(ex, bound))) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     ex->writes.admission.awaited.is_admitted |= bound >= ex->writes.admission.awaited.bytes;

@@ -67,6 +67,14 @@ static bool pause_here(struct executor *ex)
     return !replies || (request->ops->go_on(request) && !request->session->detached);
 }
 
+static bool lacks_memory(struct executor *ex)
+{
+    const struct store *store = ex->config.store;
+
+    return !account_turn_take(ex->config.account, &ex->work.turn, store_expected_bytes(store)) ||
+           (store_entry_grows(store) && !account_lets_entry_grow(ex->config.account));
+}
+
 /* Called by the store in the middle of long work (store_pause.ask). */
 static bool ask_cb(void *ctx)
 {
@@ -76,8 +84,7 @@ static bool ask_cb(void *ctx)
     if (ex->config.meter != NULL) {
         meter_asked(ex->config.meter);
     }
-    while (w->kind == WORK_ENTRY && coroutine_is_running(w->coroutine) && !w->hurries &&
-           !account_turn_take(ex->config.account, &w->turn, store_expected_bytes(ex->config.store))) {
+    while (w->kind == WORK_ENTRY && coroutine_is_running(w->coroutine) && !w->hurries && lacks_memory(ex)) {
         (void)pause_here(ex);
     }
     const uint64_t now_us = exec_now_us(ex);

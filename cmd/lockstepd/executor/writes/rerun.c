@@ -31,6 +31,9 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
         write->history.needed_bytes = failure->needed_bytes; /* admission_check evicts keys for that, or refuses it */
         ex->route.wakes_each_iteration = true;
         return EXEC_NOT_READY;
+    case STORE_FAILURE_AGAIN:
+        ex->route.wakes_each_iteration |= write->history.is_held_back;
+        return write->history.is_held_back ? EXEC_NOT_READY : EXEC_UNDECIDED;
     case STORE_FAILURE_FOREIGN:
         if (write->session->is_proxy && !PLANT(PLANT_BATCH_OVERTAKES)) {
             proxy_decline_later(write->session);

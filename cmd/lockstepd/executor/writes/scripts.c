@@ -311,6 +311,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
                                           .loads = is_load(in),
                                           .began_us = s->resumed_us};
     s->speculation.session = request->session;
+    request->history.is_held_back = false;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
         request->clears |= EXEC_NO_READS;
     }
@@ -368,6 +369,17 @@ static void end_reservations(struct executor *ex)
     }
 }
 
+/* Fails the speculation if the request that has just run takes it past the allowance. */
+static void check_allowance(struct executor *ex, struct exec_request *request)
+{
+    const struct scripts_speculation *s = &ex->scripts.speculation;
+
+    if (!exec_is_of_node(request) && !allowance_admits_speculation(ex, s->reserved_bytes)) {
+        request->history.is_held_back = true;
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN, .request = s->n_run - 1});
+    }
+}
+
 /* Runs the batch's requests speculatively. Returns false if the speculation has failed. */
 static bool run_requests(struct executor *ex, struct store_batch *effects)
 {
@@ -410,6 +422,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
             cold_request_ran(ex, &reader.request);
         }
         end_request(ex, result == STORE_SPECULATION_LOGGED);
+        check_allowance(ex, request);
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->running.has_crossed)) {
             ex->transactions->coordinator.requests++;
         }

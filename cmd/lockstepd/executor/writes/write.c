@@ -121,6 +121,12 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     if (park_reason != EXEC_UNDECIDED) {
         return park_reason;
     }
+    if (ex->writes.allowance.bytes != 0) {
+        queue_keep_requests(request->session); /* it may be held back after its client has gone */
+        if (request->history.is_held_back && !allowance_is_raised(ex)) {
+            return EXEC_NOT_READY;
+        }
+    }
     admitted.takes_turns = !exec_is_of_node(request);
     const enum error_code error = is_sharded && exec_reach_crosses(request->reach)
                                       ? admission_check_across(ex, in)

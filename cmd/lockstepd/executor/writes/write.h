@@ -4,16 +4,18 @@
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_WRITE_H
 
 #include "cmd/lockstepd/executor/admission/admission.h"
+#include "cmd/lockstepd/executor/admission/allowance.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "cmd/lockstepd/executor/writes/group_commit.h"
 #include "cmd/lockstepd/executor/work/work.h"
 #include "store/request_ids.h"
 
 struct writes {
-    struct exec_batch *open;          /* the batch that takes further commands, or NULL if there is none */
-    struct list queue;                /* full batches, oldest first */
-    uint64_t queue_bytes;             /* the size of the open batch and the queued ones */
-    struct admission admission;       /* decides whether a write may go into the log */
+    struct exec_batch *open;    /* the batch that takes further commands, or NULL if there is none */
+    struct list queue;          /* full batches, oldest first */
+    uint64_t queue_bytes;       /* the size of the open batch and the queued ones */
+    struct admission admission; /* decides whether a write may go into the log */
+    struct allowance allowance;
     struct group_commit group_commit; /* when the open batch is to be proposed */
     struct store_request_ids stamps;  /* scratch for request_ids.c */
     uint64_t tick_ms;                 /* the timer will fire by this key expiry time; 0: none */

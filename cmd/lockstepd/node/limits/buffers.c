@@ -153,6 +153,7 @@ void node_buffers_start(struct node_memory *m)
     m->windows.can_buffer = outgrown_can_buffer;
     m->windows.can_load = outgrown_can_load;
     m->windows.ctx = m;
+    m->account.may_grow = m->budget.n_groups > 1 ? outgrown_may_grow : NULL;
 }
 
 /* A node whose memory holds the largest entries of all groups at once does not count on files. */

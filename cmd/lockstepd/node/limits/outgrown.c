@@ -18,6 +18,11 @@
 /* The data may grow by so much between two measurements, and reading an entry of the second size needs none. */
 #define UNMEASURED_BYTES ((uint64_t)256 * 1024)
 #define UNMEASURED_READ_BYTES (LAST_MARGIN_BYTES / 2)
+/* An entry grows by less than this from one pause point to the next. It is measured at least at every STEPS_MAX-th. */
+#define STEP_BYTES ((uint64_t)4 * 1024 * 1024)
+#define STEPS_MAX 64u
+/* An entry waits this long for memory. Then it goes on, since only an entry that has ended a node can be dropped. */
+#define WAIT_MS 10000u
 
 /* True if the limit of the data takes no account of this node's memory, and no option overrules that memory. */
 static bool is_bound_learner(const struct node_memory *m)
@@ -94,6 +99,25 @@ bool outgrown_can_apply(struct node_memory *m, uint64_t entry_bytes, bool is_in_
     }
     o->fitting_bytes = bytes;
     return true;
+}
+
+bool outgrown_may_grow(void *ctx)
+{
+    struct node_memory *m = ctx;
+    struct outgrown *o = &m->buffers.outgrown;
+
+    if (o->steps > 0) {
+        o->steps--;
+        return true;
+    }
+    const uint64_t left = machine_memory_left(&m->budget, m->account.measure(m->account.ctx), "");
+    if (left >= LAST_MARGIN_BYTES + STEP_BYTES || !is_killed_within(m, LAST_MARGIN_BYTES + STEP_BYTES)) {
+        o->steps = min_u64(saturating_sub(left, LAST_MARGIN_BYTES + STEP_BYTES) / STEP_BYTES, STEPS_MAX);
+        o->waits_since_ms = 0;
+        return true;
+    }
+    o->waits_since_ms = o->waits_since_ms != 0 ? o->waits_since_ms : m->buffers.now_ms + 1;
+    return m->buffers.now_ms >= o->waits_since_ms + WAIT_MS;
 }
 
 bool outgrown_can_buffer(void *ctx, uint64_t bytes)

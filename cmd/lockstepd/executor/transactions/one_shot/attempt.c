@@ -329,11 +329,13 @@ bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_b
         give_up(a, ATTEMPT_RETRIES);
         return false;
     }
-    if (result == STORE_TRANSCRIPT_AGREES) {
+    if (result == STORE_TRANSCRIPT_AGREES && s->failure.kind == STORE_FAILURE_NONE) {
         return commit(ex, lane, effects);
     }
     if (result == STORE_TRANSCRIPT_FAILS) {
         scripts_fail(ex, store_speculation_failure(s->engine));
+    }
+    if (result == STORE_TRANSCRIPT_FAILS || result == STORE_TRANSCRIPT_AGREES) {
         a->origin_ms = 0;
         end_attempt(ex, lane);
         return false;

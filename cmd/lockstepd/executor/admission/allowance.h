@@ -1,0 +1,26 @@
+/* Inside the executor: holds back a write that would take the dataset past its *allowance*, the size that the node's
+ * other groups expect it to have at most. Such a write is not refused. It waits until the node has told the other
+ * groups, and has raised the allowance (node/limits/notices.h). Smaller writes pass it meanwhile. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
+
+#include "store/growth.h"
+
+struct executor;
+
+struct allowance {
+    /* public, read only */
+    uint64_t bytes; /* the most executor_expected_bytes; 0: there is no bound */
+    /* private */
+    uint64_t wanted_bytes; /* what the largest waiting write adds */
+    uint64_t until_us;     /* if no write has asked for that much by this time, it has gone */
+};
+
+/* True if a write may add `bytes` now. Otherwise it counts as waiting. */
+bool allowance_admits(struct executor *ex, uint64_t bytes);
+/* Like allowance_admits, for what the running speculation has added so far, of which `reserved_bytes` count already. */
+bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes);
+/* True if the request that a speculation has held back may run again. Otherwise it still counts as waiting. */
+bool allowance_is_raised(struct executor *ex);
+
+#endif

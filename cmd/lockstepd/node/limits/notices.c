@@ -1,0 +1,202 @@
+#include "cmd/lockstepd/node/limits/notices.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/levels.h"
+#include "base/number.h"
+#include "cmd/lockstepd/executor/work/pause.h"
+#include "cmd/lockstepd/node/limits/overcommit.h"
+#include "cmd/lockstepd/node/node.h"
+#include "store/arg.h"
+#include "store/reply_record.h"
+#include "store/settings.h"
+
+#define TICKET_SETTING "growth-ticket"
+#define SIZE_SETTING "growth-size"
+#define SEEN_PREFIX "growth-seen-of-"
+/* The other leaders have seen a group's growth within this time, or else the group is not current for them. */
+#define RENEWAL_US GROUP_COPY_AGE_US_MAX
+/* A leader waits this long for an acknowledgement, and for a group of which it applies nothing. */
+#define SILENCE_US 3000000u
+#define RETRY_US 100000u
+
+/* What this node knows of a group. */
+struct view {
+    struct group *group;
+    uint64_t bytes;          /* executor_expected_bytes */
+    uint64_t ticket;         /* 0 if the group has no notice */
+    uint64_t notice_bytes;   /* by how much the notice exceeds `bytes` */
+    uint64_t revision;       /* identifies the notice */
+    bool is_silent;
+};
+
+static struct view view_of(struct group *group)
+{
+    struct view v = {.group = group, .bytes = executor_expected_bytes(group_executor(group))};
+    struct store_setting setting;
+    uint64_t size = 0;
+
+    v.is_silent = group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
+                                              !executor_store_is_busy(group_executor(group)));
+    if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
+        store_setting_number(group_store(group), SIZE_SETTING, &size) &&
+        store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
+        v.notice_bytes = saturating_sub(size, v.bytes);
+        v.revision = setting.revision;
+    }
+    return v;
+}
+
+static bool has_notice(const struct view *v)
+{
+    return v->ticket != 0 && !v->is_silent;
+}
+
+static void name_acknowledgement(char *name, const struct view *poster)
+{
+    (void)snprintf(name, STORE_SETTING_NAME_MAX, SEEN_PREFIX "%s", group_name(poster->group));
+}
+
+static bool has_acknowledged(const struct view *v, const struct view *poster)
+{
+    char name[STORE_SETTING_NAME_MAX];
+    uint64_t revision = 0;
+
+    name_acknowledgement(name, poster);
+    return store_setting_number(group_store(v->group), name, &revision) && revision == poster->revision;
+}
+
+/* --- The steps ---------------------------------------------------------------------------------------------------- */
+
+static void stored_cb(void *ctx, const struct reply_element *reply)
+{
+    struct notice_writer *w = ctx;
+
+    w->is_pending = false;
+    w->retry_us = reply->kind == REPLY_ERROR ? w->retry_us : 0;
+}
+
+struct number {
+    const char *name;
+    uint64_t value;
+};
+
+/* Submits a change of one or two settings. `second` has no name if there is only one. */
+static void store(struct notice_writer *w, struct group *group, struct number first, struct number second)
+{
+    const struct number numbers[] = {first, second};
+    struct iovec argv[8] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always")};
+    char texts[2][24];
+    unsigned argc = 2;
+
+    for (unsigned i = 0; i < 2 && numbers[i].name != NULL; i++) {
+        (void)snprintf(texts[i], sizeof texts[i], "%" PRIu64, numbers[i].value);
+        argv[argc++] = arg_of(numbers[i].name);
+        argv[argc++] = arg_of("number");
+        argv[argc++] = arg_of(texts[i]);
+    }
+    w->is_pending = true;
+    w->retry_us = group_now_us(group) + RETRY_US;
+    if (!executor_call(group_executor(group), argv, argc, stored_cb, w)) {
+        w->is_pending = false;
+    }
+}
+
+/* True if the notice of group `i` is acknowledged, and has the lowest ticket. */
+static bool is_first(const struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
+{
+    const bool is_overdue = group_now_us(views[i].group) > w->posted_us + SILENCE_US;
+
+    for (unsigned j = 0; j < n; j++) {
+        const struct view *other = &views[j];
+        const bool is_older = other->ticket < views[i].ticket || (other->ticket == views[i].ticket && j < i);
+        if (j != i && !other->is_silent &&
+            ((has_notice(other) && is_older) || !(is_overdue || has_acknowledged(other, &views[i])))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Takes the next step as the leader of group `i`. A notice of an earlier leader is replaced or withdrawn. */
+static void lead(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
+{
+    const struct view *own = &views[i];
+    const uint64_t wanted = executor_wanted_bytes(group_executor(own->group));
+    const uint64_t term = replica_term(group_replica(own->group));
+    uint64_t last_ticket = 0;
+    char name[STORE_SETTING_NAME_MAX];
+
+    for (unsigned j = 0; j < n; j++) {
+        if (j != i && has_notice(&views[j]) && !has_acknowledged(own, &views[j])) {
+            name_acknowledgement(name, &views[j]);
+            store(w, own->group, (struct number){name, views[j].revision}, (struct number){0});
+            return;
+        }
+        last_ticket = max_u64(last_ticket, views[j].ticket);
+    }
+    const bool is_posted = own->ticket != 0 && w->term == term;
+    const bool is_too_small = w->is_granted && own->bytes + wanted > w->allowance_bytes;
+    if (wanted != 0 ? !is_posted || is_too_small : own->ticket != 0) {
+        w->is_granted = false;
+        w->term = wanted != 0 ? term : 0;
+        w->posted_us = 0;
+        store(w, own->group, (struct number){TICKET_SETTING, wanted != 0 ? last_ticket + 1 : 0},
+              (struct number){SIZE_SETTING, wanted != 0 ? own->bytes + wanted : 0});
+    } else if (is_posted && !w->is_granted) {
+        w->posted_us = w->posted_us != 0 ? w->posted_us : group_now_us(own->group);
+        w->is_granted = is_first(w, views, n, i);
+        w->allowance_bytes = w->is_granted ? 0 : w->allowance_bytes;
+    }
+}
+
+/* --- Allowances --------------------------------------------------------------------------------------------------- */
+
+/* An allowance falls at once, and rises only when it is renewed. That waits while another group has a notice, since the
+ * least part would otherwise add up. Without overcommit, or with no more than the least part free, the limit alone is safe. */
+static void allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
+                  const struct overcommit *overcommit)
+{
+    const uint64_t now_us = group_now_us(views[i].group), least = 2 * overcommit->grace_bytes / n;
+    uint64_t taken = overcommit->grace_bytes;
+    bool is_contested = false;
+
+    for (unsigned j = 0; j < n; j++) {
+        taken += views[j].bytes + (has_notice(&views[j]) ? views[j].notice_bytes : 0);
+        is_contested = is_contested || has_notice(&views[j]);
+    }
+    const uint64_t left = saturating_sub(overcommit->resident_max, taken);
+    const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(left / n, least);
+    const bool renews = w->allowance_bytes == 0 || (!is_contested && now_us >= w->renewal_us);
+    const bool is_needless = overcommit->grace_bytes == 0 || (!is_contested && left <= least);
+
+    w->allowance_bytes = is_needless ? 0 : renews ? bytes : min_u64(bytes, w->allowance_bytes);
+    w->renewal_us = renews ? now_us + RENEWAL_US : w->renewal_us;
+}
+
+void notices_advance(struct notices *notices, struct node *node, const struct overcommit *overcommit)
+{
+    const unsigned n = node_groups(node);
+    struct view views[CONFIG_GROUPS_MAX];
+
+    if (n == 1 || replica_feature_level(group_replica(node_first_group(node))) < LEVEL_NOTICES) {
+        return;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        views[i] = view_of(node_group(node, i));
+    }
+    for (unsigned i = 0; i < n; i++) {
+        struct notice_writer *w = &notices->groups[i];
+        struct group *group = views[i].group;
+        if (!replica_is_leader(group_replica(group)) || group_is_retired(group)) {
+            *w = (struct notice_writer){.is_pending = w->is_pending};
+            continue;
+        }
+        if (!w->is_pending && group_now_us(group) >= w->retry_us) {
+            lead(w, views, n, i);
+        }
+        allow(w, views, n, i, overcommit);
+        executor_set_allowance(group_executor(group), w->allowance_bytes);
+    }
+}

@@ -1,0 +1,42 @@
+/* With overcommit, each group may take all memory that is free (overcommit.h). The groups' leaders may be on different
+ * nodes, so they must agree on which of them takes it.
+ *
+ * Without asking, a group may add an equal part of the free memory per second: its *allowance*. A write that needs more
+ * waits, while its leader takes these steps. All of them are settings, each in the log of the group that writes it.
+ *
+ * 1. The leader posts a *notice*: the size that its group will have, and a ticket above all tickets that it sees.
+ * 2. Each other leader counts that size as taken, and acknowledges the notice. The acknowledgement follows the writes
+ *    which that leader has admitted before.
+ * 3. When the leader has applied all acknowledgements, and no notice with a lower ticket is left, it raises the
+ *    allowance. The write is then admitted or refused by the limit, which now reflects the other groups' writes.
+ * 4. The leader withdraws the notice. Whoever applies the withdrawal has applied the write.
+ *
+ * No leader waits for a group that is silent, so that a partition refuses no write. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_NOTICES_H
+#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_NOTICES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cmd/lockstepd/config/config.h"
+
+struct node;
+struct overcommit;
+
+/* The node embeds this struct. Starts as zeros. */
+struct notices {
+    /* private */
+    struct notice_writer {
+        uint64_t allowance_bytes, renewal_us;
+        uint64_t term, posted_us; /* of the last notice that this node has posted; 0 once it is being withdrawn */
+        uint64_t retry_us;        /* no command is submitted before this time */
+        bool is_granted;
+        bool is_pending; /* a command has not ended yet */
+    } groups[CONFIG_GROUPS_MAX];
+};
+
+/* Sets the groups' allowances, and takes the next steps in those that this node leads. Call it after the limits are
+ * set, and before the groups propose. */
+void notices_advance(struct notices *notices, struct node *node, const struct overcommit *overcommit);
+
+#endif
