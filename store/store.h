@@ -281,11 +281,9 @@ struct store_pause {
 };
 void store_set_pause(struct store *store, const struct store_pause *pause);
 void store_read_aborted(struct store *store);
-/* Returns the most memory that a command of the running entry has said it will hold, to within a megabyte. `ask` is
- * called whenever that rises, before the memory is allocated. */
+/* Returns the memory that the running entry has taken, or the most that one of its commands has said it will hold, to
+ * within a megabyte. `ask` is called whenever the latter rises, before the memory is allocated. */
 uint64_t store_expected_bytes(const struct store *store);
-/* True if the running entry has taken a megabyte or more, or has said that it will. */
-bool store_entry_grows(const struct store *store);
 /* Charges work equal to touching `bytes`, so that `ask` is called sooner. May be called from an observer. */
 void store_add_work(struct store *store, uint64_t bytes);
 /* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long

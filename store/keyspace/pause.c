@@ -1,5 +1,6 @@
 #include "store/keyspace/pause.h"
 
+#include "base/number.h"
 #include "store/address_space.h"
 #include "store/reply_discard.h"
 #include "store/tier/lookup.h"
@@ -107,12 +108,9 @@ bool pause_ask(struct store *store)
 
 uint64_t store_expected_bytes(const struct store *store)
 {
-    return store->running.expected_bytes;
-}
+    const uint64_t taken = saturating_sub(memory_bytes(store->memory), store->running.held_bytes);
 
-bool store_entry_grows(const struct store *store)
-{
-    return store->running.expected_bytes != 0 || memory_bytes(store->memory) >= store->running.held_bytes + PAUSE_EVERY;
+    return max_u64(store->running.expected_bytes, taken >= PAUSE_EVERY ? taken : 0);
 }
 
 void store_add_work(struct store *store, uint64_t bytes)

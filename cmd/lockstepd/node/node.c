@@ -250,7 +250,7 @@ static void iteration_end_cb(uv_prepare_t *handle)
         note_latency(node, takes_snapshot ? LATENCY_SNAPSHOT : LATENCY_TURN, node->watch.figures.last);
     }
     node_memory_iteration_end(&node->memory);
-    notices_advance(&node->notices, node, &node->memory.overcommit);
+    notices_advance(&node->notices, node, &node->memory);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }

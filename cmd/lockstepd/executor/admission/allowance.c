@@ -47,6 +47,11 @@ bool allowance_is_raised(struct executor *ex)
     return fits(ex, a->wanted_bytes);
 }
 
+void allowance_forget(struct executor *ex, const struct exec_request *write)
+{
+    ex->writes.allowance.wanted_bytes = write->history.is_held_back ? 0 : ex->writes.allowance.wanted_bytes;
+}
+
 void executor_set_allowance(struct executor *ex, uint64_t bytes)
 {
     struct allowance *a = &ex->writes.allowance;

@@ -4,8 +4,10 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
 
-#include "store/growth.h"
+#include <stdbool.h>
+#include <stdint.h>
 
+struct exec_request;
 struct executor;
 
 struct allowance {
@@ -22,5 +24,7 @@ bool allowance_admits(struct executor *ex, uint64_t bytes);
 bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes);
 /* True if the request that a speculation has held back may run again. Otherwise it still counts as waiting. */
 bool allowance_is_raised(struct executor *ex);
+/* Call it when a write is refused, so that other groups don't wait for it any longer. */
+void allowance_forget(struct executor *ex, const struct exec_request *write);
 
 #endif

@@ -69,10 +69,10 @@ static bool pause_here(struct executor *ex)
 
 static bool lacks_memory(struct executor *ex)
 {
-    const struct store *store = ex->config.store;
+    const uint64_t bytes = store_expected_bytes(ex->config.store);
 
-    return !account_turn_take(ex->config.account, &ex->work.turn, store_expected_bytes(store)) ||
-           (store_entry_grows(store) && !account_lets_entry_grow(ex->config.account));
+    return bytes != 0 && (!account_turn_take(ex->config.account, &ex->work.turn, bytes) ||
+                          !account_lets_entry_grow(ex->config.account));
 }
 
 /* Called by the store in the middle of long work (store_pause.ask). */

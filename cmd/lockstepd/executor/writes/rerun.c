@@ -71,6 +71,7 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
     const struct store_request *instead =
         is_admission ? substitute_init(&substitute, in, error, replica_feature_level(to->executor->replica)) : NULL;
     write->write.is_measured = false;
+    allowance_forget(to->executor, write);
     if (instead == NULL) {
         queue_refuse(write, error);
     } else if (batch_add(to, write, instead) != STORE_OK) {

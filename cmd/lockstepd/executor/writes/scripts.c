@@ -311,7 +311,6 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
                                           .loads = is_load(in),
                                           .began_us = s->resumed_us};
     s->speculation.session = request->session;
-    request->history.is_held_back = false;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
         request->clears |= EXEC_NO_READS;
     }
@@ -374,8 +373,8 @@ static void check_allowance(struct executor *ex, struct exec_request *request)
 {
     const struct scripts_speculation *s = &ex->scripts.speculation;
 
-    if (!exec_is_of_node(request) && !allowance_admits_speculation(ex, s->reserved_bytes)) {
-        request->history.is_held_back = true;
+    request->history.is_held_back = !exec_is_of_node(request) && !allowance_admits_speculation(ex, s->reserved_bytes);
+    if (request->history.is_held_back) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN, .request = s->n_run - 1});
     }
 }

@@ -136,6 +136,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_NOT_READY;
     }
     if (error != ERROR_NONE) {
+        allowance_forget(ex, request);
         queue_refuse(request, admission_error_text(error, &admitted));
         return EXEC_TAKEN;
     }

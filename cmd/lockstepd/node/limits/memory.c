@@ -621,6 +621,12 @@ void node_memory_enforce(struct node_memory *m)
     limit_clients(m);
 }
 
+void node_memory_renew(struct node_memory *m)
+{
+    node_memory_enforce(m);
+    node_memory_follow(m);
+}
+
 static void renew_bounds(struct node_memory *m)
 {
     find_own_bound(m);
@@ -677,8 +683,7 @@ void node_memory_iteration_end(struct node_memory *m)
         node_memory_follow(m);
         node_memory_enforce(m);
     } else if (overcommit_is_stale(m)) {
-        node_memory_enforce(m);
-        node_memory_follow(m);
+        node_memory_renew(m);
     } else if (m->budget.n_groups > 1) {
         limit_groups(m);
         set_capacities(m);

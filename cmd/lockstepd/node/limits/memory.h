@@ -73,6 +73,8 @@ bool node_memory_is_overcommitted(const struct node_memory *memory);
 uint64_t node_memory_calm(const struct node_memory *memory);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
 void node_memory_enforce(struct node_memory *memory);
+/* Like node_memory_enforce, and also renews what the groups may hold while a command runs. */
+void node_memory_renew(struct node_memory *memory);
 /* Call it before the groups propose. */
 void node_memory_iteration_end(struct node_memory *memory);
 /* Version 0.1.0 had no default limit, and stored no settings. If its data exceeds today's default, `maxmemory` becomes

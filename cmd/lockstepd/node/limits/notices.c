@@ -6,7 +6,7 @@
 #include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/executor/work/pause.h"
-#include "cmd/lockstepd/node/limits/overcommit.h"
+#include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/arg.h"
 #include "store/reply_record.h"
@@ -24,10 +24,10 @@
 /* What this node knows of a group. */
 struct view {
     struct group *group;
-    uint64_t bytes;          /* executor_expected_bytes */
-    uint64_t ticket;         /* 0 if the group has no notice */
-    uint64_t notice_bytes;   /* by how much the notice exceeds `bytes` */
-    uint64_t revision;       /* identifies the notice */
+    uint64_t bytes;        /* executor_expected_bytes */
+    uint64_t ticket;       /* 0 if the group has no notice */
+    uint64_t notice_bytes; /* by how much the notice exceeds `bytes` */
+    uint64_t revision;     /* identifies the notice */
     bool is_silent;
 };
 
@@ -37,8 +37,9 @@ static struct view view_of(struct group *group)
     struct store_setting setting;
     uint64_t size = 0;
 
-    v.is_silent = group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
-                                              !executor_store_is_busy(group_executor(group)));
+    v.is_silent =
+        group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
+                                    !executor_store_is_busy(group_executor(group)));
     if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
         store_setting_number(group_store(group), SIZE_SETTING, &size) &&
         store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
@@ -119,8 +120,9 @@ static bool is_first(const struct notice_writer *w, const struct view *views, un
     return true;
 }
 
-/* Takes the next step as the leader of group `i`. A notice of an earlier leader is replaced or withdrawn. */
-static void lead(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
+/* Takes the next step as the leader of group `i`. A notice of an earlier leader is replaced or withdrawn. Returns
+ * true if the group's turn has come. */
+static bool lead(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
 {
     const struct view *own = &views[i];
     const uint64_t wanted = executor_wanted_bytes(group_executor(own->group));
@@ -132,7 +134,7 @@ static void lead(struct notice_writer *w, const struct view *views, unsigned n, 
         if (j != i && has_notice(&views[j]) && !has_acknowledged(own, &views[j])) {
             name_acknowledgement(name, &views[j]);
             store(w, own->group, (struct number){name, views[j].revision}, (struct number){0});
-            return;
+            return false;
         }
         last_ticket = max_u64(last_ticket, views[j].ticket);
     }
@@ -147,16 +149,18 @@ static void lead(struct notice_writer *w, const struct view *views, unsigned n, 
     } else if (is_posted && !w->is_granted) {
         w->posted_us = w->posted_us != 0 ? w->posted_us : group_now_us(own->group);
         w->is_granted = is_first(w, views, n, i);
-        w->allowance_bytes = w->is_granted ? 0 : w->allowance_bytes;
+        return w->is_granted;
     }
+    return false;
 }
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* An allowance falls at once, and rises only when it is renewed. That waits while another group has a notice, since the
- * least part would otherwise add up. Without overcommit, or with no more than the least part free, the limit alone is safe. */
-static void allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
-                  const struct overcommit *overcommit)
+/* Returns the allowance of group `i`. It falls at once, and rises only when it is renewed. That waits while a group has
+ * a notice, since the least part would otherwise add up. Without overcommit, or with no more than the least part free,
+ * the limit alone is safe. */
+static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
+                      const struct overcommit *overcommit)
 {
     const uint64_t now_us = group_now_us(views[i].group), least = 2 * overcommit->grace_bytes / n;
     uint64_t taken = overcommit->grace_bytes;
@@ -169,13 +173,13 @@ static void allow(struct notice_writer *w, const struct view *views, unsigned n,
     const uint64_t left = saturating_sub(overcommit->resident_max, taken);
     const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(left / n, least);
     const bool renews = w->allowance_bytes == 0 || (!is_contested && now_us >= w->renewal_us);
-    const bool is_needless = overcommit->grace_bytes == 0 || (!is_contested && left <= least);
 
-    w->allowance_bytes = is_needless ? 0 : renews ? bytes : min_u64(bytes, w->allowance_bytes);
+    w->allowance_bytes = renews ? bytes : min_u64(bytes, w->allowance_bytes);
     w->renewal_us = renews ? now_us + RENEWAL_US : w->renewal_us;
+    return overcommit->grace_bytes == 0 || (!is_contested && left <= least) ? 0 : w->allowance_bytes;
 }
 
-void notices_advance(struct notices *notices, struct node *node, const struct overcommit *overcommit)
+void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory)
 {
     const unsigned n = node_groups(node);
     struct view views[CONFIG_GROUPS_MAX];
@@ -193,10 +197,10 @@ void notices_advance(struct notices *notices, struct node *node, const struct ov
             *w = (struct notice_writer){.is_pending = w->is_pending};
             continue;
         }
-        if (!w->is_pending && group_now_us(group) >= w->retry_us) {
-            lead(w, views, n, i);
+        if (!w->is_pending && group_now_us(group) >= w->retry_us && lead(w, views, n, i)) {
+            w->allowance_bytes = 0;
+            node_memory_renew(memory); /* the last measurement may include the write's own speculation */
         }
-        allow(w, views, n, i, overcommit);
-        executor_set_allowance(group_executor(group), w->allowance_bytes);
+        executor_set_allowance(group_executor(group), allow(w, views, n, i, &memory->overcommit));
     }
 }

@@ -21,7 +21,7 @@
 #include "cmd/lockstepd/config/config.h"
 
 struct node;
-struct overcommit;
+struct node_memory;
 
 /* The node embeds this struct. Starts as zeros. */
 struct notices {
@@ -37,6 +37,6 @@ struct notices {
 
 /* Sets the groups' allowances, and takes the next steps in those that this node leads. Call it after the limits are
  * set, and before the groups propose. */
-void notices_advance(struct notices *notices, struct node *node, const struct overcommit *overcommit);
+void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory);
 
 #endif
