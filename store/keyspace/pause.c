@@ -89,7 +89,6 @@ bool pause_ask(struct store *store)
     store->local.earlier_work += store->local.work;
     store->local.work = 0;
     if (store->running.applying) { /* store_tidy can't run until the entry ends, which may need this memory */
-        (void)nodes_free_dead(&store->nodes, DEAD_NODES);
         store_give_back(store);
     }
     if (store->local.pause.ask == NULL) {
@@ -150,6 +149,7 @@ void pause_clear(struct store *store, void *to, size_t len)
 
 void store_give_back(struct store *store)
 {
+    (void)nodes_free_dead(&store->nodes, DEAD_NODES);
     (void)memory_give_back(store->memory, 2 * PAUSE_EVERY);
 }
 

@@ -243,7 +243,7 @@ uint64_t executor_awaited_bytes(const struct executor *executor);
 uint64_t executor_expected_bytes(const struct executor *executor);
 /* Writes wait if they would take executor_expected_bytes above `bytes`, unless that is 0. */
 void executor_set_allowance(struct executor *executor, uint64_t bytes);
-/* Returns what the largest write adds that waits for that, or that has waited and is not admitted yet; 0: none. */
+/* Returns the allowance that a write waits for, or has got and not used yet; 0: there is no such write. */
 uint64_t executor_wanted_bytes(const struct executor *executor);
 /* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);

@@ -1,4 +1,4 @@
-/* Scenarios on the default of maxmemory, which each node derives from its machine (cmd/lockstepd/node/limits/). */
+/* Scenarios on the limit of the data, which each node derives from its machine (cmd/lockstepd/node/limits/). */
 #include <stdio.h>
 #include <string.h>
 
@@ -113,10 +113,92 @@ static void memory_lagging_follower(struct sim_cluster *first)
     resize(g, 0, g->n_nodes, large_bytes);
 }
 
+/* --- A maxmemory above the machines' memory ----------------------------------------------------------------------- */
+
+#define OVERCOMMITTED_BYTES (20480u * KIB)
+/* The machines have room for one such value. */
+#define LARGE_BYTES "8500000"
+
+static const char *const large_keys[] = {"large", "b:large", "c:large"};
+
+static void overcommit(struct groups *g)
+{
+    groups_stop_clients(g);
+    groups_expect(g, "CONFIG SET maxmemory 1gb", "OK");
+    for (unsigned i = 0; i < g->n_nodes; i++) {
+        g->processes[i].has_no_swap = true;
+    }
+    resize(g, 0, g->n_nodes, OVERCOMMITTED_BYTES);
+}
+
+/* Each group's leader gets a large write, within a few round trips of the others. */
+static void begin_large_writes(struct groups *g, struct caller *callers)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        char line[80];
+        (void)snprintf(line, sizeof line, "SETRANGE %s " LARGE_BYTES " x", large_keys[i]);
+        caller_init(&callers[i], sim_random_fork(&g->clusters->random, i));
+        caller_ask(&callers[i], &g->processes[step_leader(&g->clusters[i])], line);
+        sim_cluster_run(g->clusters, sim_random_below(&g->clusters->random, 50 * MS));
+    }
+}
+
+/* Returns how many of the large values exist, and deletes them. */
+static unsigned end_large_writes(struct groups *g, struct caller *callers)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < 3; i++) {
+        (void)groups_until(g, groups_is_answered, &callers[i], "the large write is answered");
+        caller_give_up(&callers[i]);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        sim_cluster_expect(&g->clusters[i], sim_cluster_is_converged, NULL, 10 * SECOND, "liveness",
+                           "copies are equal");
+        n += store_memory(g->clusters[i].nodes[step_leader(&g->clusters[i])].store) > OVERCOMMITTED_BYTES / 4;
+        sim_world_log(&g->world, "the write of %s got %s", large_keys[i], callers[i].reply);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        char line[80];
+        (void)snprintf(line, sizeof line, "SET %s small", large_keys[i]);
+        groups_expect(g, line, "OK");
+    }
+    sim_cluster_run(g->clusters, 2 * SECOND);
+    return n;
+}
+
+static void memory_large_writes(struct sim_cluster *first)
+{
+    struct groups *g = groups_of(first);
+    struct caller callers[3];
+
+    overcommit(g);
+    begin_large_writes(g, callers);
+    step_require(first, end_large_writes(g, callers) == 1, "exactly one large write is taken");
+}
+
+/* The notice of the crashed leader must neither be ignored too early, nor hold up later writes. */
+static void memory_large_writes_crash(struct sim_cluster *first)
+{
+    struct groups *g = groups_of(first);
+    struct caller callers[3];
+
+    overcommit(g);
+    begin_large_writes(g, callers);
+    sim_cluster_run(first, sim_random_below(&first->random, 500 * MS));
+    groups_crash(g, step_leader(&g->clusters[sim_random_below(&first->random, 3)]));
+    step_require(first, end_large_writes(g, callers) <= 1, "at most one large write is taken");
+    begin_large_writes(g, callers);
+    step_require(first, end_large_writes(g, callers) == 1, "exactly one large write is taken");
+}
+
 const struct sim_scenario sim_scenarios_limits[] = {
     {"memory-smallest-voter", "one voter's machine shrinks, and later grows again", 3, 0, memory_smallest_voter},
     {"memory-shared-cut", "groups that share the nodes' memory fill up on both sides of a cut", 9, 0,
      memory_shared_cut},
     {"memory-lagging-follower", "a small follower takes no entries for a while", 9, 0, memory_lagging_follower},
+    {"memory-large-writes", "three overcommitted groups get a large write at once", 9, 0, memory_large_writes},
+    {"memory-large-writes-crash", "a leader crashes while overcommitted groups agree on large writes", 9, 0,
+     memory_large_writes_crash},
     {0},
 };

@@ -51,7 +51,8 @@ struct process {
     struct shards *shards;
     /* public: the machine */
     uint64_t memory_bytes;
-    bool is_lost; /* it is gone: the process does not start */
+    bool has_no_swap; /* the machine can give no more than memory_bytes */
+    bool is_lost;     /* it is gone: the process does not start */
     /* For groups with new uuids, which the node gets by renewals. Each is used once. */
     struct process_spare {
         struct sim_node *node;

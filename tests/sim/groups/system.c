@@ -6,6 +6,7 @@
 #include <time.h>
 #include <xxhash.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "tests/sim/groups/process.h"
@@ -174,8 +175,8 @@ uint64_t machine_memory_untouched(const struct memory_budget *budget)
 
 uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_bytes, const char *root)
 {
-    (void)budget, (void)used_bytes, (void)root;
-    return UINT64_MAX;
+    (void)root;
+    return system_process_at(budget->from)->has_no_swap ? saturating_sub(budget->bytes, used_bytes) : UINT64_MAX;
 }
 
 void machine_memory_trim(void)

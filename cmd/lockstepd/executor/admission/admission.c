@@ -480,7 +480,7 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
         return error;
     }
     if ((ex->writes.queue_bytes > ex->config.queue_bytes_max && !admitted->takes_turns) ||
-        (needs && ex->writes.allowance.bytes != 0 && !allowance_admits(ex, bound))) {
+        (needs && ex->writes.allowance.bytes != 0 && !allowance_admits(ex, bound, runs_first))) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     ex->writes.admission.awaited.is_admitted |= bound >= ex->writes.admission.awaited.bytes;

@@ -6,27 +6,43 @@
 /* A waiting write asks again within this time. One that was let through begins to run within it. */
 #define WANTED_US 1000000u
 
+/* What was released since the allowance was set may go to another group, so no write counts on it. */
 static bool fits(const struct executor *ex, uint64_t bytes)
 {
-    const uint64_t most = ex->writes.allowance.bytes;
+    const struct allowance *a = &ex->writes.allowance;
 
-    return most == 0 || bytes == 0 || executor_expected_bytes(ex) + bytes <= most;
+    return a->bytes == 0 || bytes == 0 || (bytes <= a->left_bytes && executor_expected_bytes(ex) + bytes <= a->bytes);
 }
 
-/* A write that runs again may add a little less than before, and has then used what was wanted for it. */
-bool allowance_admits(struct executor *ex, uint64_t bytes)
+/* Checks a write that adds `bytes`, of which `reserved_bytes` count already. */
+static bool ask(struct executor *ex, uint64_t bytes, uint64_t reserved_bytes)
 {
     struct allowance *a = &ex->writes.allowance;
+    const uint64_t more = saturating_sub(bytes, reserved_bytes);
 
-    if (fits(ex, bytes)) {
-        a->wanted_bytes = bytes >= a->wanted_bytes - a->wanted_bytes / 8 ? 0 : a->wanted_bytes;
+    if (fits(ex, more)) {
         return true;
     }
-    if (bytes >= executor_wanted_bytes(ex)) {
-        a->wanted_bytes = bytes;
-        a->until_us = exec_now_us(ex) + WANTED_US;
+    if (bytes >= a->wanted.added_bytes || executor_wanted_bytes(ex) == 0) {
+        a->wanted = (struct wanted){bytes, executor_expected_bytes(ex) + more, exec_now_us(ex) + WANTED_US};
     }
     return false;
+}
+
+/* A write that runs again may add a little less than before. */
+static void use(struct allowance *a, uint64_t bytes)
+{
+    a->wanted = bytes >= a->wanted.added_bytes - a->wanted.added_bytes / 8 ? (struct wanted){0} : a->wanted;
+}
+
+bool allowance_admits(struct executor *ex, uint64_t bytes, bool is_speculated)
+{
+    const bool admits = ask(ex, bytes, 0);
+
+    if (admits && !is_speculated) {
+        use(&ex->writes.allowance, bytes);
+    }
+    return admits;
 }
 
 bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes)
@@ -35,41 +51,48 @@ bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes)
         return true;
     }
     const struct store_added growth = store_speculation_growth(ex->scripts.engine);
+    const uint64_t bytes = max_u64(growth.bytes, growth.resident_bytes);
+    const bool admits = ask(ex, bytes, reserved_bytes);
 
-    return allowance_admits(ex, saturating_sub(max_u64(growth.bytes, growth.resident_bytes), reserved_bytes));
+    if (admits) {
+        use(&ex->writes.allowance, bytes);
+    }
+    return admits;
 }
 
 bool allowance_is_raised(struct executor *ex)
 {
-    struct allowance *a = &ex->writes.allowance;
-
-    a->until_us = exec_now_us(ex) + WANTED_US;
-    return fits(ex, a->wanted_bytes);
+    return ask(ex, ex->writes.allowance.wanted.added_bytes, 0);
 }
 
 void allowance_forget(struct executor *ex, const struct exec_request *write)
 {
-    ex->writes.allowance.wanted_bytes = write->history.is_held_back ? 0 : ex->writes.allowance.wanted_bytes;
+    if (write->history.is_held_back) {
+        ex->writes.allowance.wanted = (struct wanted){0};
+    }
 }
 
 void executor_set_allowance(struct executor *ex, uint64_t bytes)
 {
     struct allowance *a = &ex->writes.allowance;
 
-    if (a->wanted_bytes != 0 && (bytes == 0 || bytes > a->bytes) && bytes != a->bytes) {
+    if (bytes == 0 && a->bytes == 0) {
+        return;
+    }
+    const uint64_t left = saturating_sub(bytes, executor_expected_bytes(ex));
+    if ((bytes == 0 || left > a->left_bytes) && executor_wanted_bytes(ex) != 0) {
         executor_schedule(ex);
     }
-    if (bytes != a->bytes) {
-        a->bytes = bytes;
-        admission_update(ex);
-    }
+    a->bytes = bytes;
+    a->left_bytes = left;
+    admission_update(ex);
 }
 
 /* The write may be in a speculation that takes long. */
 uint64_t executor_wanted_bytes(const struct executor *ex)
 {
-    const struct allowance *a = &ex->writes.allowance;
-    const bool may_run = scripts_are_running(ex) && ex->scripts.running.began_us < a->until_us;
+    const struct wanted *w = &ex->writes.allowance.wanted;
+    const bool may_run = scripts_are_running(ex) && ex->scripts.running.began_us < w->until_us;
 
-    return a->wanted_bytes != 0 && (may_run || exec_now_us(ex) < a->until_us) ? a->wanted_bytes : 0;
+    return w->bytes != 0 && (may_run || exec_now_us(ex) < w->until_us) ? w->bytes : 0;
 }

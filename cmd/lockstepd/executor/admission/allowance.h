@@ -14,12 +14,17 @@ struct allowance {
     /* public, read only */
     uint64_t bytes; /* the most executor_expected_bytes; 0: there is no bound */
     /* private */
-    uint64_t wanted_bytes; /* what the largest waiting write adds */
-    uint64_t until_us;     /* if no write has asked for that much by this time, it has gone */
+    uint64_t left_bytes;      /* how much of that was free when it was set */
+    struct wanted {           /* the largest write that waits */
+        uint64_t added_bytes; /* what it adds */
+        uint64_t bytes;       /* executor_expected_bytes with it */
+        uint64_t until_us;    /* if it has not asked again by this time, it has gone */
+    } wanted;
 };
 
-/* True if a write may add `bytes` now. Otherwise it counts as waiting. */
-bool allowance_admits(struct executor *ex, uint64_t bytes);
+/* True if a write may add `bytes` now. Otherwise it counts as waiting. If it `is_speculated`, it may turn out to add
+ * more, so it keeps its turn until then. */
+bool allowance_admits(struct executor *ex, uint64_t bytes, bool is_speculated);
 /* Like allowance_admits, for what the running speculation has added so far, of which `reserved_bytes` count already. */
 bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes);
 /* True if the request that a speculation has held back may run again. Otherwise it still counts as waiting. */

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/executor/writes/apply.h"
+#include "store/address_space.h"
 #include "store/coroutine.h"
 
 #define TIME_SLICE_US_DEFAULT 5000u
@@ -85,6 +86,7 @@ static bool ask_cb(void *ctx)
         meter_asked(ex->config.meter);
     }
     while (w->kind == WORK_ENTRY && coroutine_is_running(w->coroutine) && !w->hurries && lacks_memory(ex)) {
+        store_give_back(ex->config.store); /* the work that has the turn may wait for that memory */
         (void)pause_here(ex);
     }
     const uint64_t now_us = exec_now_us(ex);

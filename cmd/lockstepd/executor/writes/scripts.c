@@ -102,6 +102,9 @@ static const char *reserve_cb(void *ctx, size_t bytes)
         if (s->speculation.gives_up) {
             return ERROR_TRYAGAIN;
         }
+        if (ex->work.kind != WORK_ENTRY) {
+            store_give_back(ex->config.store); /* the work that has the turn may wait for that memory */
+        }
         pause_now(ex, exec_now_us(ex));
     }
     return account_reserve(ex->config.account, s->claim.bytes, bytes) ? NULL : ERROR_NO_MEMORY;

@@ -139,13 +139,13 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
         last_ticket = max_u64(last_ticket, views[j].ticket);
     }
     const bool is_posted = own->ticket != 0 && w->term == term;
-    const bool is_too_small = w->is_granted && own->bytes + wanted > w->allowance_bytes;
+    const bool is_too_small = w->is_granted && wanted > w->allowance_bytes;
     if (wanted != 0 ? !is_posted || is_too_small : own->ticket != 0) {
         w->is_granted = false;
         w->term = wanted != 0 ? term : 0;
         w->posted_us = 0;
         store(w, own->group, (struct number){TICKET_SETTING, wanted != 0 ? last_ticket + 1 : 0},
-              (struct number){SIZE_SETTING, wanted != 0 ? own->bytes + wanted : 0});
+              (struct number){SIZE_SETTING, wanted});
     } else if (is_posted && !w->is_granted) {
         w->posted_us = w->posted_us != 0 ? w->posted_us : group_now_us(own->group);
         w->is_granted = is_first(w, views, n, i);
@@ -156,9 +156,9 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* Returns the allowance of group `i`. It falls at once, and rises only when it is renewed. That waits while a group has
- * a notice, since the least part would otherwise add up. Without overcommit, or with no more than the least part free,
- * the limit alone is safe. */
+/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once, and rises only when it is renewed.
+ * That waits while a group has a notice, since the least part would otherwise add up. With no more than that part free,
+ * the limit bounds the sum. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
@@ -172,11 +172,11 @@ static uint64_t allow(struct notice_writer *w, const struct view *views, unsigne
     }
     const uint64_t left = saturating_sub(overcommit->resident_max, taken);
     const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(left / n, least);
-    const bool renews = w->allowance_bytes == 0 || (!is_contested && now_us >= w->renewal_us);
+    const bool renews = w->allowance_bytes == 0 || (!is_contested && (now_us >= w->renewal_us || left <= least));
 
     w->allowance_bytes = renews ? bytes : min_u64(bytes, w->allowance_bytes);
     w->renewal_us = renews ? now_us + RENEWAL_US : w->renewal_us;
-    return overcommit->grace_bytes == 0 || (!is_contested && left <= least) ? 0 : w->allowance_bytes;
+    return overcommit->grace_bytes != 0 ? w->allowance_bytes : 0;
 }
 
 void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory)

@@ -116,7 +116,10 @@ bool outgrown_may_grow(void *ctx)
         o->waits_since_ms = 0;
         return true;
     }
-    o->waits_since_ms = o->waits_since_ms != 0 ? o->waits_since_ms : m->buffers.now_ms + 1;
+    if (o->waits_since_ms == 0) {
+        node_log(m->node, 2, "a write waits for memory that another group may be about to free");
+        o->waits_since_ms = m->buffers.now_ms + 1;
+    }
     return m->buffers.now_ms >= o->waits_since_ms + WAIT_MS;
 }
 
