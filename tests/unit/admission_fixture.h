@@ -46,7 +46,7 @@ static void run(const char *command, const char *reply)
 }
 
 /* A cache of 1 MiB, full of keys of 35 bytes. */
-static void fill_with_small_keys(enum store_policy policy)
+static inline void fill_with_small_keys(enum store_policy policy)
 {
     char line[64];
     for (unsigned i = 0; store_memory(store) < MIB - 100; i++) {
