@@ -393,9 +393,10 @@ void replica_rebuild_configure(struct replica *replica, bool on);
  * 0 if none is known. This bounds the age of this node's copy. */
 uint64_t replica_fresh_us(struct replica *replica);
 enum replica_handover_cause {
-    HANDOVER_FULL, /* the leader's disk was full */
-    HANDOVER_SLOW, /* the leader was much slower than another voter, or its disk hung */
-    HANDOVER_LINKS /* another voter had fewer broken or slow links */
+    HANDOVER_FULL,    /* the leader's disk was full */
+    HANDOVER_SLOW,    /* the leader was much slower than another voter, or its disk hung */
+    HANDOVER_LINKS,   /* another voter had fewer broken or slow links */
+    HANDOVER_SNAPSHOT /* writes waited for the leader's snapshot */
 };
 /* The leadership transfers that this node started on its own initiative. */
 struct replica_handover {

@@ -197,7 +197,7 @@ bool replica_handover_for_snapshot(struct replica *r)
             to = peer->id;
         }
     }
-    return to != 0 && replica_transfer_away(r, to, HANDOVER_SLOW,
+    return to != 0 && replica_transfer_away(r, to, HANDOVER_SNAPSHOT,
                                             "writes waited for its snapshot, for lack of memory or of a faster disk");
 }
 

@@ -42,7 +42,7 @@ void replica_handover_lead_begins(struct replica *r);
 void replica_handover_tick(struct replica *r);
 /* Call when the leader of `term` says that an operator has chosen this node as its successor. */
 void replica_handover_chosen(struct replica *r, uint64_t term);
-/* Begins a transfer because entries wait for this leader's snapshot (snapshot/take.c). Returns false if no voter could
+/* Begins a transfer because entries wait for this leader's snapshot (snapshot/hold.h). Returns false if no voter could
  * serve at once. */
 bool replica_handover_for_snapshot(struct replica *r);
 /* True if voter `a` would lead clearly better than voter `b`. */

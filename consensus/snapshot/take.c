@@ -12,12 +12,7 @@
  *
  * Old values that entries replace are kept in memory until they are emitted, within a limit. The slices follow the
  * configured rate and the disk. To stay below the limit, each applied entry also emits until few old values are left,
- * if the writer accepts more. Without a snapshot the log would fill the disk, so attempts that pass the limit escalate:
- *
- * 1. The next attempts follow the disk alone, and entries wait for them at the limit. That is a *hold*.
- * 2. A single entry may still pass the limit. If it does, and the snapshot is overdue, an attempt holds from its start.
- *
- * A leader whose hold lasts hands over, and makes its next attempt as a follower. */
+ * if the writer accepts more. hold.h decides what happens at the limit. */
 #include "consensus/snapshot/take.h"
 
 #include <assert.h>
@@ -39,10 +34,6 @@
 /* After an attempt that filled the disk, the pause is this many times as long as the attempt took, within these
  * bounds. */
 #define RETRY_FULL_TIMES 10u
-/* Entries wait for so long for a snapshot that makes no progress. */
-#define HOLD_US 5000000u
-/* After so many attempts were outrun, an overdue snapshot holds all entries. */
-#define OUTRUNS_MAX 2u
 /* Polling interval while the state machine is not ready (REPLICA_VIEW_WAITS). */
 #define WAIT_US 5000u
 
@@ -84,7 +75,7 @@ static void drop_work(struct replica *r)
     snapshot_emitter_close(&r->take.emitter);
     configuration_entry_fini(&r->take.configuration);
     r->take.state = TAKE_IDLE;
-    r->take.hold.is_on = false;
+    snapshot_hold_end(&r->take.hold);
 }
 
 static void fail(struct replica *r, enum replica_status status, uint64_t retry_us, const char *why)
@@ -98,10 +89,24 @@ static void fail(struct replica *r, enum replica_status status, uint64_t retry_u
     snapshot_requests_answer(&r->take.requests, status, NULL);
 }
 
-static void fail_outrun(struct replica *r)
+static void obey(struct replica *r, enum hold_verdict verdict)
 {
-    r->take.attempts.outruns += r->take.attempts.outruns < OUTRUNS_MAX;
-    fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
+    static const char *const reasons[] = {
+        [HOLD_OUTRUN] = "writes changed the data faster than it could be written",
+        [HOLD_STALLED] = "it made no progress for 5 s, while writes waited",
+        [HOLD_ELECTED] = "this node was elected while entries waited for it",
+        [HOLD_HANDED_OVER] = "writes had to wait for it, so this leader hands over and retries as a follower",
+    };
+
+    if (verdict == HOLD_OUTRUN) {
+        snapshot_hold_outrun(&r->take.hold);
+    }
+    if (verdict != HOLD_GOES_ON) {
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, reasons[verdict]);
+    }
+    if (verdict == HOLD_HANDED_OVER) { /* the next attempt must come before the successor's, or they would swap again */
+        r->take.retry_term = r->core.term;
+    }
 }
 
 void replica_take_abandon(struct replica *r)
@@ -158,7 +163,7 @@ static bool step(struct replica *r, size_t bytes_max)
         r->take.state = TAKE_WRITING;
         break;
     case EMITTER_OVERFLOW:
-        fail_outrun(r);
+        obey(r, HOLD_OUTRUN);
         break;
     case EMITTER_BROKEN:
         fail(r, REPLICA_CORRUPT, RETRY_US,
@@ -192,7 +197,7 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     if (t->state != TAKE_EMITTING || snapshot_emitter_is_full(&t->emitter)) {
         return; /* the writer calls back when it accepts more */
     }
-    const uint64_t rate = t->attempts.outruns > 0 ? 0 : r->config.snapshots.rate;
+    const uint64_t rate = t->hold.outruns > 0 ? 0 : r->config.snapshots.rate;
     t->slice_next_us = now_us + (t->waits ? WAIT_US : rate > 0 ? (t->emitter.bytes - before) * 1000000 / rate : 0);
     r->env->ops->timer_set(r->env, &t->timer, t->slice_next_us);
 }
@@ -208,44 +213,13 @@ static void emit_pending(struct replica *r)
     note_slice(r, begin_us);
 }
 
-/* A leader can neither begin to serve nor hand over while it holds, so the attempt ends. Leadership may come back, and
- * the log must be compacted all the same: handovers are limited. */
-static void end_long_hold(struct replica *r)
-{
-    struct replica_take *t = &r->take;
-    const uint64_t now_us = replica_now_us(r);
-
-    if (now_us >= t->hold.until_us) {
-        t->attempts.outruns = 1;
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, "the disk took none of it for 5 s, while writes waited");
-    } else if (replica_leads(r) && !replica_is_ready(r) && replica_halted_index(r) == 0 &&
-               r->apply.index < r->log.commit) {
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, "this node was elected while entries waited for it");
-    } else if (t->attempts.handovers < r->members.n_voters && now_us >= t->hold.since_us + replica_timeout_us(r) / 2 &&
-               replica_handover_for_snapshot(r)) {
-        t->attempts.handovers++;
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes had to wait for it");
-        t->retry_term = r->core.term; /* the next attempt must come before the successor's, or they would swap again */
-    }
-}
-
-/* Lets entries wait for the snapshot, or gives it up. An entry that has begun can't wait. */
+/* Lets entries wait for the snapshot, or gives it up. */
 static void bound_memory(struct replica *r)
 {
     struct replica_take *t = &r->take;
-    const enum replica_view_memory memory = snapshot_emitter_memory(&t->emitter);
-    const bool begins = !t->hold.is_on || r->apply.busy;
 
-    t->hold.since_us = begins ? replica_now_us(r) : t->hold.since_us;
-    if (begins || t->hold.bytes != t->emitter.bytes) {
-        t->hold.bytes = t->emitter.bytes;
-        t->hold.until_us = replica_now_us(r) + HOLD_US;
-    }
-    t->hold.is_on =
-        t->holds_all ? t->state == TAKE_EMITTING : memory != REPLICA_VIEW_KEEPS_LITTLE && t->attempts.outruns > 0;
-    if (memory == REPLICA_VIEW_KEEPS_TOO_MUCH && (!t->hold.is_on || r->apply.busy)) {
-        fail_outrun(r);
-    }
+    obey(r, snapshot_hold_update(&t->hold, r, snapshot_emitter_memory(&t->emitter), t->emitter.bytes,
+                                 t->state == TAKE_EMITTING));
 }
 
 void replica_take_applied(struct replica *r)
@@ -332,7 +306,6 @@ static void begin(struct replica *r, uint64_t now_us)
     t->log_bytes = r->compaction.bytes;
     t->start_us = now_us;
     t->slice_next_us = 0;
-    t->holds_all = t->attempts.outruns == OUTRUNS_MAX && replica_schedule_is_overdue(r, now_us);
     free_disk_space(r);
     replica_space_lend(r);
     if (!snapshot_emitter_open(&t->emitter, r->config.fsm->snapshots, &cut) ||
@@ -349,9 +322,7 @@ static void begin(struct replica *r, uint64_t now_us)
     }
     snapshot_emitter_begin(&t->emitter, writer);
     t->state = TAKE_EMITTING;
-    if (t->holds_all) {
-        replica_print(r, 1, "no entry is applied while this snapshot is written: the memory is too small for both");
-    }
+    snapshot_hold_begin(&t->hold, r, now_us);
 }
 
 static void conclude(struct replica *r, uint64_t now_us)
@@ -370,7 +341,7 @@ static void conclude(struct replica *r, uint64_t now_us)
     snapshot_dir_prune(r->snapshots.dir);
     replica_schedule_taken(r);
     t->taken++;
-    t->attempts = (struct take_attempts){0};
+    t->hold = (struct snapshot_hold){0};
     t->took_us = now_us - t->start_us;
     t->last_us = now_us;
     replica_print(r, 2, "snapshot at entry %llu: %llu bytes of data in %llu bytes, %llu ms; the log begins at %llu",
@@ -401,9 +372,7 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
     if (t->state == TAKE_EMITTING || t->hold.is_on) {
         bound_memory(r);
     }
-    if (t->hold.is_on) {
-        end_long_hold(r);
-    }
+    obey(r, snapshot_hold_check(&t->hold, r));
     if (t->state == TAKE_WRITTEN && r->log.stored >= t->info.index) {
         conclude(r, now_us);
     }
@@ -412,7 +381,7 @@ void replica_take_iteration_end(struct replica *r, uint64_t now_us)
 void replica_take_loaded(struct replica *r)
 {
     r->take.last_us = replica_now_us(r);
-    r->take.attempts = (struct take_attempts){0};
+    r->take.hold = (struct snapshot_hold){0};
     replica_schedule_loaded(r);
 }
 
@@ -438,7 +407,7 @@ bool replica_take_is_asked_for(const struct replica *r)
 
 bool replica_take_was_outrun(const struct replica *r)
 {
-    return r->take.attempts.outruns > 0;
+    return r->take.hold.outruns > 0;
 }
 
 uint64_t replica_take_retry_us(const struct replica *r)

@@ -6,6 +6,7 @@
 #include "consensus/replica.h"
 #include "consensus/members/configuration.h"
 #include "consensus/snapshot/emitter.h"
+#include "consensus/snapshot/hold.h"
 
 enum take_state {
     TAKE_IDLE,
@@ -16,12 +17,7 @@ enum take_state {
 
 struct replica_take {
     /* public inside consensus/, read only */
-    struct take_hold {
-        bool is_on;        /* no entry is applied, since the snapshot has no memory for more old values */
-        uint64_t since_us; /* when that began */
-        uint64_t bytes;    /* what was emitted at the last check */
-        uint64_t until_us; /* the snapshot is given up then, unless it has emitted more */
-    } hold;
+    struct snapshot_hold hold;
     /* private */
     enum take_state state;
     struct snapshot_emitter emitter;
@@ -29,12 +25,7 @@ struct replica_take {
     struct configuration_entry configuration;
     uint64_t log_bytes; /* replica_compaction.bytes when the snapshot began */
     uint64_t start_us, slice_next_us;
-    bool waits;     /* the state machine is not ready (REPLICA_VIEW_WAITS) */
-    bool holds_all; /* no entry is applied until this attempt has emitted the dataset */
-    struct take_attempts {
-        unsigned outruns;   /* how many of them writes have outrun */
-        unsigned handovers; /* how often this node has given up leadership to spare clients a hold */
-    } attempts;             /* those since the last complete snapshot */
+    bool waits; /* the state machine is not ready (REPLICA_VIEW_WAITS) */
     struct env_timer timer;
 
     struct replica_snapshot_request *requests; /* requests that this snapshot serves */

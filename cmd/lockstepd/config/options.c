@@ -176,7 +176,8 @@ static const struct config_option options[] = {
      "operator."},
     {"hand-over-when-slow", CONFIG_BOOL, FIELD(hand_over_when_slow), 0, 0, "yes", CONFIG_NODE,
      "yes: a leader hands over to a voter that has fewer broken links, is four times as fast, or is on a host with "
-     "fewer leaders. no: it does so only if its disk hangs or is full, and lets slow nodes keep their local reads."},
+     "fewer leaders, and when writes wait for its snapshot. no: it does so only if its disk hangs or is full, and lets "
+     "slow nodes keep their local reads."},
     {"databases", CONFIG_NUMBER32, FIELD(databases), 1, STORE_DATABASES, "16", CONFIG_CLUSTER,
      "How many databases clients can use: SELECT takes 0 to one less. With a lower number, keys in the databases above "
      "stay, and can be reached again when the number is raised."},

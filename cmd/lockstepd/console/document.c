@@ -308,9 +308,10 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
         }
         if (e->kind == EVENT_HANDOVER) {
             json_put_text(out, "why",
-                          e->cause == HANDOVER_FULL    ? "its disk was full"
-                          : e->cause == HANDOVER_LINKS ? "its links were broken or slow"
-                                                       : "its disk, its CPU or its network was slow");
+                          e->cause == HANDOVER_FULL       ? "its disk was full"
+                          : e->cause == HANDOVER_LINKS    ? "its links were broken or slow"
+                          : e->cause == HANDOVER_SNAPSHOT ? "writes waited for its snapshot"
+                                                          : "its disk, its CPU or its network was slow");
         }
         resp_buffer_append_text(out, "}");
     }

@@ -3,6 +3,7 @@
 #include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
+#include "cmd/lockstepd/node/limits/client_limits.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/limits/traffic.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -16,14 +17,6 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
-/* About what an idle connection and its session take. */
-#define IDLE_CLIENT_BYTES ((uint64_t)3 * 1024)
-/* What the kernel keeps for a socket in any case. */
-#define SOCKET_BYTES_MIN ((uint64_t)3 * 1024)
-/* Where the limit counts the buffers of sockets, they are sized for this part of it. */
-#define SOCKETS_PART 8u
-/* A node that has nothing left still serves an operator. */
-#define CLIENTS_BYTES_MIN ((uint64_t)512 * 1024)
 /* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
  * free. */
 #define BURST_PART 16u
@@ -64,23 +57,11 @@ static void set_default(const struct node_memory *m)
     c->maxmemory_default = !m->is_shared ? c->maxmemory_safe : fits > least ? fits : least;
 }
 
-static struct server_stats client_stats(const struct node_memory *m)
-{
-    struct server_stats stats = {0};
-
-    if (node_server(m->node) != NULL) {
-        server_stats(node_server(m->node), &stats);
-        stats.sockets += node_config(m->node)->sentinel_sockets;
-        stats.promised_bytes += node_config(m->node)->sentinel_promised_bytes;
-    }
-    return stats;
-}
-
 static uint64_t measure_cb(void *ctx)
 {
     struct node_memory *m = ctx;
 
-    m->kernel_bytes = machine_memory_of_kernel(&m->budget, client_stats(m).sockets);
+    m->kernel_bytes = machine_memory_of_kernel(&m->budget, client_limits_stats(m).sockets);
     return machine_memory_used(&m->budget, m->held_bytes) + m->kernel_bytes;
 }
 
@@ -103,15 +84,10 @@ static uint64_t flying_cb(void *ctx)
     return bytes;
 }
 
-static uint64_t client_bytes(const struct node_memory *m)
-{
-    return client_stats(m).memory;
-}
-
 /* The memory of the work that has not ended, wherever it waits: at its client, in an executor, or in the log. */
 static uint64_t work_bytes(const struct node_memory *m)
 {
-    uint64_t bytes = client_bytes(m);
+    uint64_t bytes = client_limits_stats(m).memory;
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct executor_stats executor;
@@ -522,95 +498,9 @@ static void set_capacities(const struct node_memory *m)
     }
 }
 
-static uint64_t used_without_clients(const struct node_memory *m)
-{
-    return saturating_sub(m->account.used_bytes, client_bytes(m));
-}
-
 uint64_t node_memory_calm(const struct node_memory *m)
 {
     return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
-}
-
-/* What clients may keep although the account is short, so that a passing peak closes none of them: their connections,
- * and a sixteenth of the budget, but only while as much stays free below the ceiling.
- *
- * Their count misses some bookkeeping, such as that of requests to other shards. That part is measured like any other
- * memory, and so lowers this amount. That does not apply under a ulimit: closing small clients gives no address space
- * back. */
-static uint64_t clients_least(const struct node_memory *m)
-{
-    const uint64_t idle = client_stats(m).current * IDLE_CLIENT_BYTES, usual = idle + m->budget.bytes / 16;
-    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), used_without_clients(m));
-    const uint64_t safe = max_u64(min_u64(left, (left + idle) / 2), CLIENTS_BYTES_MIN);
-
-    return m->budget.counts_mappings ? usual : min_u64(usual, safe);
-}
-
-/* The memory for clients: the planned amount, less if the account is short. */
-static uint64_t clients_left(const struct node_memory *m)
-{
-    const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
-    const uint64_t left = saturating_sub(m->account.limit_bytes, used_without_clients(m));
-
-    return min_u64(max_u64(left, clients_least(m)), planned);
-}
-
-/* Returns what clients may keep if the input buffers of all their sockets fill at once. The node can't stop that. If
- * idle clients must go, each takes its buffer along, so only as many go as that requires. */
-static uint64_t clients_left_beside_input(const struct node_memory *m)
-{
-    const struct server_stats stats = client_stats(m);
-    struct config *c = node_config(m->node);
-
-    c->socket_lacking_bytes = 0;
-    if (stats.promised_bytes == 0) {
-        return UINT64_MAX;
-    }
-    const uint64_t input = stats.promised_bytes + stats.sockets * SOCKET_BYTES_MIN;
-    const uint64_t idle = min_u64(stats.current * IDLE_CLIENT_BYTES, stats.memory);
-    uint64_t others = saturating_sub(used_without_clients(m), stats.sockets * SOCKET_BYTES_MIN);
-    if (others + input + stats.memory > traffic_ceiling(&m->account)) { /* what has arrived must not count twice */
-        others = saturating_sub(others, min_u64(server_probe_sockets(node_server(m->node)), m->kernel_bytes));
-    }
-    const uint64_t left = saturating_sub(traffic_ceiling(&m->account), others);
-    /* The Sentinel port gives way first. */
-    const uint64_t kept = input - saturating_sub(c->sentinel_promised_bytes, m->budget.bytes / CONFIG_SENTINEL_PART);
-    const uint64_t part = (uint64_t)((double)left * (double)idle / (double)(idle + kept));
-
-    c->socket_lacking_bytes = saturating_sub(input + idle + m->budget.bytes / 32, left);
-    return max_u64(max_u64(saturating_sub(left, kept), min_u64(part, idle)), CLIENTS_BYTES_MIN);
-}
-
-static void limit_clients(void *ctx)
-{
-    struct node_memory *m = ctx;
-    struct config *c = node_config(m->node);
-    const uint64_t most = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
-    const uint64_t left = clients_left(m);
-
-    c->maxmemory_clients_safe = left < most ? left : most;
-    /* Clients count buffers that they have not filled yet, so the rest may seem too small. */
-    const uint64_t others = max_u64(used_without_clients(m), node_memory_calm(m));
-    const uint64_t fatal = saturating_sub(m->account.limit_bytes, others);
-    c->maxmemory_clients_most = max_u64(fatal, c->maxmemory_clients_safe);
-    const uint64_t last = saturating_sub(m->account.fatal_bytes - m->account.fatal_bytes / 16, others);
-    c->maxmemory_clients_exempt = max_u64(last, c->maxmemory_clients_most);
-    const uint64_t beside_input = clients_left_beside_input(m);
-    c->maxmemory_clients_safe = min_u64(c->maxmemory_clients_safe, beside_input);
-    c->maxmemory_clients_most = min_u64(c->maxmemory_clients_most, beside_input);
-    c->maxmemory_clients_exempt = min_u64(c->maxmemory_clients_exempt, beside_input);
-    const uint64_t beside = node_buffers_left_for_clients(m);
-    if (beside != 0) {
-        c->maxmemory_clients_safe = c->maxmemory_clients_most = min_u64(beside, c->maxmemory_clients_safe);
-        c->maxmemory_clients_exempt = beside;
-    }
-    c->socket_memory_bytes = m->budget.cgroup[0] != '\0' ? m->budget.bytes / SOCKETS_PART : 0;
-    c->socket_used_bytes = saturating_sub(m->kernel_bytes, client_stats(m).sockets * SOCKET_BYTES_MIN);
-    if (node_server(m->node) != NULL) {
-        server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
-        server_limit_sockets(node_server(m->node), c->socket_memory_bytes, c->socket_used_bytes);
-    }
 }
 
 void node_memory_enforce(struct node_memory *m)
@@ -618,7 +508,7 @@ void node_memory_enforce(struct node_memory *m)
     set_default(m);
     measure_overcommit(m);
     limit_groups(m);
-    limit_clients(m);
+    client_limits_set(m);
 }
 
 void node_memory_renew(struct node_memory *m)
@@ -707,7 +597,7 @@ static void note_claims(struct node_memory *m)
 void node_memory_start(struct node_memory *m)
 {
     node_buffers_start(m);
-    m->account.measured = limit_clients;
+    m->account.measured = client_limits_set;
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
@@ -766,7 +656,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     tick_account(m, work_bytes(m));
     limit_traffic(m);
     node_memory_enforce(m);
-    if (node_server(m->node) != NULL && client_bytes(m) > node_config(m->node)->maxmemory_clients_most) {
+    if (node_server(m->node) != NULL && client_limits_stats(m).memory > node_config(m->node)->maxmemory_clients_most) {
         server_check_memory(node_server(m->node)); /* an entry may need the memory of clients that keep still */
     }
     note_claims(m);
