@@ -8,6 +8,8 @@ struct store;
 
 /* Returns the bytes of holes that are still mapped, beyond store_footprint's `bytes`. May be called at any time. */
 uint64_t store_mapped_holes(const struct store *store);
+/* Returns about how much memory of deleted values waits for store_give_back. May be called at any time. */
+uint64_t store_garbage_bytes(const struct store *store);
 /* Return some memory of deleted values to the system. Unlike store_tidy this moves no blocks, so the owner may call it
  * while a read or a speculation is paused, and from store_pause.ask. */
 void store_give_back(struct store *store);

@@ -773,6 +773,20 @@ size_t memory_mapped(const struct memory *memory)
     return memory->n_pages * PAGE_BYTES + memory->spans.mapped_bytes + memory->large_bytes;
 }
 
+static size_t bytes_of_mappings(const struct link *list)
+{
+    size_t bytes = 0;
+    for (const struct link *link = list->next; link != list; link = link->next) {
+        bytes += ((const struct mapping *)link)->bytes;
+    }
+    return bytes;
+}
+
+size_t memory_garbage(const struct memory *memory)
+{
+    return bytes_of_mappings(&memory->doomed) + bytes_of_mappings(&memory->dead);
+}
+
 size_t memory_limit(const struct memory *memory)
 {
     return memory->limit_bytes;

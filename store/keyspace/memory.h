@@ -78,6 +78,8 @@ size_t memory_used(const struct memory *memory);
 size_t memory_bytes(const struct memory *memory);
 /* As memory_bytes, plus all holes that still take address space. */
 size_t memory_mapped(const struct memory *memory);
+/* Returns the size of the mappings that wait for memory_give_back, with their holes. It visits each of them. */
+size_t memory_garbage(const struct memory *memory);
 /* Returns the process's limit on address space, in bytes, when this allocator was made, or 0 if none. */
 size_t memory_limit(const struct memory *memory);
 

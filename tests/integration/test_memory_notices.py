@@ -7,24 +7,28 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
 from harness import expect, expect_equal, test
-from test_backup import addr, run
+from merge import REGIONS, Merged
 from test_memory import MIB
-from test_memory_account import TIMEOUT_S, Command, account
-from test_memory_overcommit import OVERCOMMIT, small_cluster
+from test_memory_account import TIMEOUT_S, Command, account, limited
+from test_memory_outgrown import need_killing_limits
+from test_memory_overcommit import OVERCOMMIT
+from test_spares import wait_log
 
-REGIONS = ("eu", "us", "asia")
 LARGE = 130 * MIB
 
 
 @contextlib.contextmanager
-def three_regions(flags: Sequence[str] = ()) -> Iterator[Cluster]:
+def three_regions(flags: Sequence[str] = ()) -> Iterator[Merged]:
     """Each node has room for one large value, and leads the group of its region."""
-    with small_cluster(3, [*OVERCOMMIT, *flags], regions=REGIONS, mib=256) as cluster:
+    need_killing_limits()
+    cluster = Merged(flags=["--election-timeout-ms", "3000", *OVERCOMMIT, *flags])
+    with memory_cgroups([256] * len(REGIONS)) as wrapper, limited(cluster, wrapper):
         for region in REGIONS[1:]:
-            run("group", "add", region, region, "--addr", addr(cluster))
-            run("prefix", "give", region + ":", region, "--addr", addr(cluster))
+            cluster.run("group", "add", region, region)
+            cluster.run("prefix", "give", region + ":", region)
         for node, region in zip(cluster.nodes, REGIONS, strict=True):
             wait_for(lambda node=node, region=region: leads(node, region), what=f"{region} to lead its group")
             node.call("SET", region + ":small", 1)
@@ -48,26 +52,29 @@ def at_once(cluster: Cluster, commands_of: Callable[[str], list[Command]]) -> di
         return dict(zip(REGIONS, pool.map(send, range(len(REGIONS))), strict=True))
 
 
-def wait_keys(cluster: Cluster, n: int) -> None:
-    for node in cluster.nodes:
-        wait_for(lambda node=node: node.call("DBSIZE") == n, timeout=TIMEOUT_S, what=f"{n} keys", check=cluster.check_crashes)
+def wait_applied(cluster: Cluster) -> None:
+    """Waits until each node has applied all entries of all groups."""
+    def is_applied() -> bool:
+        of_groups = zip(*(node.status()["groups"] for node in cluster.nodes), strict=True)
+        return all(min(copy["applied"] for copy in copies) == max(copy["last"] for copy in copies) for copies in of_groups)
+
+    wait_for(is_applied, timeout=TIMEOUT_S, what="all nodes to apply all entries", check=cluster.check_crashes)
 
 
-def expect_one_winner(commands_of: Callable[[str], list[Command]], n_keys: int) -> None:
-    """The commands make `n_keys` keys."""
+def expect_one_winner(commands_of: Callable[[str], list[Command]]) -> None:
     with three_regions() as cluster:
         for _ in range(3):
             replies = {region: last for region, (*_, last) in at_once(cluster, commands_of).items()}
             errors = [str(reply) for reply in replies.values() if isinstance(reply, RespError)]
             expect(len(errors) == 2 and all("memory" in error for error in errors), "the replies are %r", replies)
-            wait_keys(cluster, len(REGIONS) + n_keys)
+            wait_applied(cluster)
             cluster.nodes[0].call("DEL", *cluster.nodes[0].call("KEYS", "*:large*"))
             wait_for(lambda: all(account(node, "used") < LARGE // 2 for node in cluster.nodes), what="free memory")
 
 
 @test
 def one_of_three_large_writes_gets_the_free_memory() -> None:
-    expect_one_winner(lambda prefix: [("SETRANGE", prefix + "large", LARGE, "x")], 1)
+    expect_one_winner(lambda prefix: [("SETRANGE", prefix + "large", LARGE, "x")])
 
 
 @test
@@ -75,7 +82,7 @@ def one_of_three_large_transactions_gets_the_free_memory() -> None:
     def transaction(prefix: str) -> list[Command]:
         return [("MULTI",), *(("SETRANGE", f"{prefix}large{n}", MIB, "x") for n in range(LARGE // MIB)), ("EXEC",)]
 
-    expect_one_winner(transaction, LARGE // MIB)
+    expect_one_winner(transaction)
 
 
 @test
@@ -101,7 +108,7 @@ def pipelines_to_three_groups_together_stay_within_the_memory() -> None:
         replies = at_once(cluster, lambda prefix: [("SETRANGE", f"{prefix}{n}", 6 * MIB, "x") for n in range(40)])
         n_taken = sum(not isinstance(reply, RespError) for of_region in replies.values() for reply in of_region)
         expect(30 <= n_taken <= 40, "%d writes of 6 MB were taken", n_taken)
-        wait_keys(cluster, len(REGIONS) + n_taken)
+        wait_applied(cluster)
 
 
 @test
@@ -110,6 +117,23 @@ def a_large_write_does_not_wait_for_good_for_a_region_that_is_down() -> None:
         cluster.nodes[2].kill()
         with cluster.nodes[1].client(TIMEOUT_S) as client:
             expect_equal(client.once("SETRANGE", "us:large", LARGE, "x"), LARGE + 1, "the length")
+
+
+@test
+def a_write_that_arrives_before_the_deletion_that_made_room_for_it_waits() -> None:
+    with three_regions() as cluster:
+        eu, us, asia = cluster.nodes
+        eu.call("SETRANGE", "eu:large", LARGE, "x")
+        wait_applied(cluster)
+        cluster.cut("asia")
+        eu.call("DEL", "eu:large")
+        wait_for(lambda: account(us, "used") < LARGE // 2, what="free memory")
+        us.call("SETRANGE", "us:large", LARGE, "x")
+        eu.stop()  # only that node can send the deletion
+        cluster.heal()
+        wait_log(asia, "a write waits for memory")
+        eu.start()
+        wait_applied(cluster)
 
 
 @test

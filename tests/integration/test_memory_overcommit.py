@@ -146,6 +146,17 @@ def one_of_several_groups_may_take_most_of_the_free_memory_at_once() -> None:
         expect_equal(cluster.nodes[0].call("SETRANGE", "a:x", 150 * MIB, "x"), 150 * MIB + 1, "the length")
 
 
+@test
+def a_large_write_gets_the_memory_of_a_value_that_was_just_deleted() -> None:
+    """The value was in the same group, or in another one."""
+    with small_cluster(1, OVERCOMMIT, regions=["eu"], mib=256) as cluster:
+        add_groups(cluster, "ab")
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            for n, group in enumerate("aabbaba"):
+                expect_equal(client.once("SETRANGE", group + ":x", 140 * MIB, "x"), 140 * MIB + 1, f"length {n}")
+                client.once("DEL", group + ":x")
+
+
 def add_numbers(node: Node, key: str, n: int) -> None:
     for _ in range(n // 50000):
         node.call("RPUSH", key, *random.Random(1).choices(range(100), k=50000))

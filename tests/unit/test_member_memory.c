@@ -83,6 +83,12 @@ bool store_interpreters_shrink(struct store_interpreters *all, bool is_urgent)
     (void)is_urgent;
     return false;
 }
+uint64_t store_garbage_bytes(const struct store *store)
+{
+    (void)store;
+    return 0;
+}
+
 uint64_t store_mapped_holes(const struct store *store)
 {
     (void)store;

@@ -36,6 +36,11 @@ uint64_t store_mapped_holes(const struct store *store)
     return total(store, memory_mapped) - total(store, memory_bytes);
 }
 
+uint64_t store_garbage_bytes(const struct store *store)
+{
+    return memory_garbage(store->memory);
+}
+
 void store_plan_compaction(struct store *store, bool is_short)
 {
     struct compaction *c = &store->local.compaction;

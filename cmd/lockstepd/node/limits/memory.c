@@ -340,10 +340,11 @@ static void measure_overcommit(struct node_memory *m)
         return;
     }
     const struct usage u = usage_of(m);
-    struct overcommit_data data = {u.logical_bytes, all_resident_bytes(m), 0};
+    struct overcommit_data data = {u.logical_bytes, all_resident_bytes(m), 0, 0};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         data.cold_bytes += store_cold_memory(group_store(node_group(m->node, i)));
+        data.garbage_bytes += store_garbage_bytes(group_store(node_group(m->node, i)));
     }
     (void)measure_groups(m);
     m->overcommit = overcommit_measure(m, data, min_u64(node_config(m->node)->maxmemory_default, mappable_data(m, &u)));

@@ -13,12 +13,14 @@
 /* A group that keeps its size needs this much for the node's own entries. */
 #define IDLE_GROUP_BYTES ((uint64_t)64 * 1024)
 
-/* Buffers that will be freed keep the data from growing, but no key is evicted for them. */
+/* Buffers that will be freed keep the data from growing, but no key is evicted for them. The memory of deleted values
+ * counts as free: a large write takes it over, or waits for it. */
 struct overcommit overcommit_measure(const struct node_memory *m, struct overcommit_data data, uint64_t safe_bytes)
 {
     const uint64_t margin = max_u64(m->budget.bytes / 16, min_u64(MARGIN_BYTES, m->budget.bytes / 4));
     const uint64_t used = m->account.measure(m->account.ctx);
-    const uint64_t left = min_u64(machine_memory_left(&m->budget, used, ""), INT64_MAX / 4);
+    const uint64_t garbage = min_u64(data.garbage_bytes, saturating_sub(used, m->held_bytes));
+    const uint64_t left = min_u64(machine_memory_left(&m->budget, used, ""), INT64_MAX / 4) + garbage;
     const uint64_t lacking = saturating_sub(margin, left + m->account.used_bytes - node_memory_calm(m));
     const uint64_t held = m->held_bytes + data.cold_bytes;
     const uint64_t real = saturating_sub(held + saturating_sub(left, margin), lacking);
@@ -31,7 +33,7 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
                                .logical_max = most,
                                .grace_bytes = grace,
                                .resident_max = data.resident_bytes + saturating_sub(most + grace, data.logical_bytes),
-                               .extra_bytes = saturating_sub(used + left, m->budget.bytes)};
+                               .extra_bytes = saturating_sub(used + left - garbage, m->budget.bytes)};
 }
 
 /* A group may take all that is free: an equal part would refuse large writes that the operator's limit allows. Only
