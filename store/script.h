@@ -76,6 +76,9 @@ struct store_script_host {
     /* Called when a ledger has more due expiry ops than store_budgets.backlog_steps (store/overdue.h). Returns true if
      * the host will log them, which fails the speculation. Otherwise the speculation executes them all. Optional. */
     bool (*has_backlog)(void *ctx, unsigned database, struct iovec name);
+    /* Called after a participant has run its part of a request. If it returns false, the host can't take what the
+     * speculation has added just now, and the coordinator tries the request again later. Optional. */
+    bool (*admits_growth)(void *ctx);
     /* Required for pipelined speculation. True if an unapplied entry may write a key with this store_key_hash. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     /* Implements redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */

@@ -99,6 +99,13 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
     return !is_quiet;
 }
 
+static void check_growth(struct store_scripts *s)
+{
+    if (s->ended == NULL && s->host.admits_growth != NULL && !s->host.admits_growth(s->host.ctx)) {
+        speculation_fail(s, STORE_FAILURE_BUSY);
+    }
+}
+
 /* Runs the operations of one frame, and returns the number of replies. */
 static size_t run_frame(struct store_scripts *s, struct iovec rest, struct store_batch *effects,
                         struct reply_record *reply)
@@ -113,11 +120,15 @@ static size_t run_frame(struct store_scripts *s, struct iovec rest, struct store
             break;
         }
         if (number != s->state.request) {
+            check_growth(s);
+        }
+        if (number != s->state.request && s->ended == NULL) {
             end_request(s, effects);
             s->state.request = number;
         }
         n += run_operation(s, &operation, reply);
     }
+    check_growth(s);
     store_request_reader_fini(&reader);
     return n;
 }

@@ -12,10 +12,20 @@ void buffer_fini(struct buffer *buffer)
     *buffer = (struct buffer){0};
 }
 
+/* A large value passes through several buffers on its way to another group, and no limit counts them. */
 void buffer_grow(struct buffer *buffer, size_t more)
 {
     buffer->capacity = buffer->len + buffer->len / 2 + more + 256;
-    buffer->data = must_realloc(buffer->data, buffer->capacity);
+    uint8_t *swapped = swappable_mapped(buffer->capacity);
+    if (swapped == NULL) {
+        buffer->data = must_realloc(buffer->data, buffer->capacity);
+        return;
+    }
+    if (buffer->len > 0) {
+        memcpy(swapped, buffer->data, buffer->len);
+    }
+    free(buffer->data);
+    buffer->data = swapped;
 }
 
 void buffer_clear(struct buffer *buffer)

@@ -184,6 +184,7 @@ static const char *run_staged(struct store_call *call)
         return SYNTAX;
     }
     value_open(&pieces, hidden_find(store, stage_name), KEYSPACE_LIST);
+    (void)keyspace_admits(store, 0, value_bytes(&pieces));
     (void)buffer_tail_space(&payload, value_bytes(&pieces));
     for (bool more = value_at(&pieces, 0, &cursor); more; more = cursor_next(&cursor)) {
         buffer_add(&payload, cursor.element);

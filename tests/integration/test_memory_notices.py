@@ -129,10 +129,10 @@ def a_write_that_arrives_before_the_deletion_that_made_room_for_it_waits() -> No
         eu.call("DEL", "eu:large")
         wait_for(lambda: account(us, "used") < LARGE // 2, what="free memory")
         us.call("SETRANGE", "us:large", LARGE, "x")
-        eu.stop()  # only that node can send the deletion
+        eu.process.pause()  # only that node can send the deletion
         cluster.heal()
         wait_log(asia, "a write waits for memory")
-        eu.start()
+        eu.process.resume()
         wait_applied(cluster)
 
 

@@ -54,10 +54,18 @@ bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes)
     const uint64_t bytes = max_u64(growth.bytes, growth.resident_bytes);
     const bool admits = ask(ex, bytes, reserved_bytes);
 
-    if (admits) {
-        use(&ex->writes.allowance, bytes);
-    }
+    ex->writes.allowance.speculated_bytes = admits ? bytes : 0;
     return admits;
+}
+
+void allowance_speculation_ended(struct executor *ex)
+{
+    struct allowance *a = &ex->writes.allowance;
+
+    if (a->speculated_bytes != 0) {
+        use(a, a->speculated_bytes);
+        a->speculated_bytes = 0;
+    }
 }
 
 bool allowance_is_raised(struct executor *ex)

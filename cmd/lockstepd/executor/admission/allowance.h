@@ -14,11 +14,12 @@ struct allowance {
     /* public, read only */
     uint64_t bytes; /* the most executor_expected_bytes; 0: there is no bound */
     /* private */
-    uint64_t left_bytes;      /* how much of that was free when it was set */
-    struct wanted {           /* the largest write that waits */
-        uint64_t added_bytes; /* what it adds */
-        uint64_t bytes;       /* executor_expected_bytes with it */
-        uint64_t until_us;    /* if it has not asked again by this time, it has gone */
+    uint64_t left_bytes;       /* how much of that was free when it was set */
+    uint64_t speculated_bytes; /* what the running speculation was last allowed to add */
+    struct wanted {            /* the largest write that waits */
+        uint64_t added_bytes;  /* what it adds */
+        uint64_t bytes;        /* executor_expected_bytes with it */
+        uint64_t until_us;     /* if it has not asked again by this time, it has gone */
     } wanted;
 };
 
@@ -27,6 +28,8 @@ struct allowance {
 bool allowance_admits(struct executor *ex, uint64_t bytes, bool is_speculated);
 /* Like allowance_admits, for what the running speculation has added so far, of which `reserved_bytes` count already. */
 bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes);
+/* Call it after each speculation. The group keeps its turn until then, since later checks count the same growth. */
+void allowance_speculation_ended(struct executor *ex);
 /* True if the request that a speculation has held back may run again. Otherwise it still counts as waiting. */
 bool allowance_is_raised(struct executor *ex);
 /* Call it when a write is refused, so that other groups don't wait for it any longer. */

@@ -105,8 +105,7 @@ bool participant_add_prepare(struct executor *ex, struct store_batch_id id, stru
         .id = id, .locks = *store_speculation_locks(s->engine), .growth = store_speculation_growth(s->engine).bytes};
     struct store_batch_op step;
 
-    if (!allowance_admits_speculation(ex, 0) ||
-        store_batch_seal(effects, s->speculation.time_ms, s->speculation.level, &prepared.effects.iov_base,
+    if (store_batch_seal(effects, s->speculation.time_ms, s->speculation.level, &prepared.effects.iov_base,
                          &prepared.effects.iov_len) != STORE_OK) {
         return false;
     }

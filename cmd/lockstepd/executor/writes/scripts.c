@@ -178,6 +178,11 @@ static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)
     return reclaims_take_backlog(ex, ex->scripts.running.request, database, name);
 }
 
+static bool admits_growth_cb(void *ctx)
+{
+    return allowance_admits_speculation(ctx, 0);
+}
+
 /* True for FUNCTION LOAD. As in Redis it has a short time limit, since it should only register functions. */
 static bool is_load(const struct store_request *request)
 {
@@ -475,6 +480,7 @@ struct store_added scripts_end_speculation(struct executor *ex)
     const struct store_added growth = store_speculation_growth(s->engine);
 
     store_speculation_end(s->engine);
+    allowance_speculation_ended(ex);
     account_claim_end(ex->config.account, &s->claim);
     return growth;
 }
@@ -750,6 +756,7 @@ bool scripts_init(struct executor *ex)
                                            .check_user = check_user_cb,
                                            .tenant = tenant_cb,
                                            .has_backlog = has_backlog_cb,
+                                           .admits_growth = admits_growth_cb,
                                            .is_pending = pipelining_is_pending_cb,
                                            .ctx = ex};
     struct scripts *s = &ex->scripts;

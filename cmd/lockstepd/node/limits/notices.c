@@ -15,10 +15,10 @@
 #define TICKET_SETTING "growth-ticket"
 #define SIZE_SETTING "growth-size"
 #define SEEN_PREFIX "growth-seen-of-"
-/* The other leaders have seen a group's growth within this time, or else the group is not current for them. */
-#define RENEWAL_US GROUP_COPY_AGE_US_MAX
-/* A leader waits this long for an acknowledgement, and for a group of which it applies nothing. */
+/* A group is silent if this node has applied nothing new of it for so long, not even a heartbeat. */
 #define SILENCE_US 3000000u
+/* An acknowledgement waits for its group's scripts. One that takes longer is from a leader that lacks the notice. */
+#define ACKNOWLEDGEMENT_US 30000000u
 #define RETRY_US 100000u
 
 /* What this node knows of a group. */
@@ -27,6 +27,7 @@ struct view {
     uint64_t bytes;        /* executor_expected_bytes */
     uint64_t ticket;       /* 0 if the group has no notice */
     uint64_t notice_bytes; /* by how much the notice exceeds `bytes` */
+    uint64_t fresh_us;     /* replica_fresh_us */
     uint64_t revision;     /* identifies the notice */
     bool is_silent;
 };
@@ -37,9 +38,9 @@ static struct view view_of(struct group *group)
     struct store_setting setting;
     uint64_t size = 0;
 
-    v.is_silent =
-        group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
-                                    !executor_store_is_busy(group_executor(group)));
+    v.fresh_us = replica_fresh_us(group_replica(group));
+    v.is_silent = group_is_retired(group) ||
+                  (group_now_us(group) > v.fresh_us + SILENCE_US && !executor_store_is_busy(group_executor(group)));
     if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
         store_setting_number(group_store(group), SIZE_SETTING, &size) &&
         store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
@@ -97,6 +98,7 @@ static void store(struct notice_writer *w, struct group *group, struct number fi
         argv[argc++] = arg_of("number");
         argv[argc++] = arg_of(texts[i]);
     }
+    replica_announce_commits(group_replica(group)); /* the other leaders would wait for the next heartbeat */
     w->is_pending = true;
     w->retry_us = group_now_us(group) + RETRY_US;
     if (!executor_call(group_executor(group), argv, argc, stored_cb, w)) {
@@ -107,7 +109,7 @@ static void store(struct notice_writer *w, struct group *group, struct number fi
 /* True if the notice of group `i` is acknowledged, and has the lowest ticket. */
 static bool is_first(const struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
 {
-    const bool is_overdue = group_now_us(views[i].group) > w->posted_us + SILENCE_US;
+    const bool is_overdue = group_now_us(views[i].group) > w->posted_us + ACKNOWLEDGEMENT_US;
 
     for (unsigned j = 0; j < n; j++) {
         const struct view *other = &views[j];
@@ -156,26 +158,32 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once, and rises only when it is renewed.
- * That waits while a group has a notice, since the least part would otherwise add up. With no more than that part free,
- * the limit bounds the sum. */
+/* Returns the allowance of group `i`, or 0 without overcommit. It is the least of all values in this period and the one
+ * before. A period ends when this node has applied what the other groups had acknowledged at its start. So the group
+ * adds no more than its part before it has seen what the others did with theirs. While the least part is not free
+ * beside a notice, no period ends, or such parts would add up. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
-    const uint64_t now_us = group_now_us(views[i].group), least = 2 * overcommit->grace_bytes / n;
+    const uint64_t least = 2 * overcommit->grace_bytes / n;
     uint64_t taken = overcommit->grace_bytes;
-    bool is_contested = false;
+    bool has_seen_all = true, is_contested = false;
 
     for (unsigned j = 0; j < n; j++) {
         taken += views[j].bytes + (has_notice(&views[j]) ? views[j].notice_bytes : 0);
         is_contested = is_contested || has_notice(&views[j]);
+        has_seen_all = has_seen_all && (j == i || views[j].is_silent || views[j].fresh_us >= w->period_us);
     }
-    const uint64_t left = saturating_sub(overcommit->resident_max, taken);
-    const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(left / n, least);
-    const bool renews = w->allowance_bytes == 0 || (!is_contested && (now_us >= w->renewal_us || left <= least));
+    const uint64_t part = saturating_sub(overcommit->resident_max, taken) / n;
+    const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(part, least);
 
-    w->allowance_bytes = renews ? bytes : min_u64(bytes, w->allowance_bytes);
-    w->renewal_us = renews ? now_us + RENEWAL_US : w->renewal_us;
+    if (w->period_us == 0 || (has_seen_all && (part >= least || !is_contested))) {
+        w->allowance_bytes = w->period_us != 0 ? w->period_bytes : bytes;
+        w->period_bytes = bytes;
+        w->period_us = group_now_us(views[i].group);
+    }
+    w->period_bytes = min_u64(w->period_bytes, bytes);
+    w->allowance_bytes = min_u64(w->allowance_bytes, bytes);
     return overcommit->grace_bytes != 0 ? w->allowance_bytes : 0;
 }
 
@@ -198,7 +206,7 @@ void notices_advance(struct notices *notices, struct node *node, struct node_mem
             continue;
         }
         if (!w->is_pending && group_now_us(group) >= w->retry_us && lead(w, views, n, i)) {
-            w->allowance_bytes = 0;
+            w->period_us = 0;
             node_memory_renew(memory); /* the last measurement may include the write's own speculation */
         }
         executor_set_allowance(group_executor(group), allow(w, views, n, i, &memory->overcommit));

@@ -106,20 +106,22 @@ bool outgrown_may_grow(void *ctx)
     struct node_memory *m = ctx;
     struct outgrown *o = &m->buffers.outgrown;
 
-    if (o->steps > 0) {
+    if (o->steps > 0 && o->measured_ms == m->buffers.now_ms) {
         o->steps--;
         return true;
     }
     const uint64_t left = machine_memory_left(&m->budget, m->account.measure(m->account.ctx), "");
+    if (m->buffers.now_ms > o->measured_ms + WAIT_MS / 10) {
+        o->waits_since_ms = 0; /* that was another entry's wait */
+    }
+    o->measured_ms = m->buffers.now_ms;
+    o->steps = 0;
     if (left >= LAST_MARGIN_BYTES + STEP_BYTES || !is_killed_within(m, LAST_MARGIN_BYTES + STEP_BYTES)) {
         o->steps = min_u64(saturating_sub(left, LAST_MARGIN_BYTES + STEP_BYTES) / STEP_BYTES, STEPS_MAX);
         o->waits_since_ms = 0;
         return true;
     }
-    if (o->waits_since_ms == 0) {
-        node_log(m->node, 2, "a write waits for memory that another group may be about to free");
-        o->waits_since_ms = m->buffers.now_ms + 1;
-    }
+    o->waits_since_ms = o->waits_since_ms != 0 ? o->waits_since_ms : m->buffers.now_ms + 1;
     return m->buffers.now_ms >= o->waits_since_ms + WAIT_MS;
 }
 
@@ -154,6 +156,9 @@ void outgrown_tick(struct node_memory *m)
     const uint64_t bytes = data_bytes(m);
     bool is_outgrown = bytes > voter_bytes(m) && (is_bound_learner(m) || is_killed_within(m, WARNING_MARGIN_BYTES));
 
+    if (o->waits_since_ms != 0 && m->buffers.now_ms - o->waits_since_ms + 1 < WAIT_MS / 5) {
+        node_log(m->node, 2, "a write waits for memory that another group may be about to free");
+    }
     o->fitting_bytes = is_outgrown ? min_u64(o->fitting_bytes, bytes) : bytes;
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct replica *replica = group_replica(node_group(m->node, i));

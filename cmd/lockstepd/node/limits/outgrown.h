@@ -17,7 +17,8 @@ struct outgrown {
     uint64_t fitting_bytes;  /* the size of the data when the memory last sufficed, or the least since */
     uint64_t last_bytes;     /* its size before the last entry that was checked */
     uint64_t step_bytes;     /* the most by which it has grown from one such entry to the next */
-    uint64_t steps;          /* how many calls of outgrown_may_grow need no measurement */
+    uint64_t steps;          /* how many calls of outgrown_may_grow need no measurement, */
+    uint64_t measured_ms;    /* within the tick of the last one */
     uint64_t waits_since_ms; /* since when an entry has waited for memory, or 0 */
 };
 
