@@ -11,12 +11,15 @@ from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
 from harness import expect, expect_equal, test
 from merge import REGIONS, Merged
+from shards import ShardedCluster, key_in_slots
+from test_backup import addr, run
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, Command, account, limited
 from test_memory_outgrown import need_killing_limits
 from test_memory_overcommit import OVERCOMMIT
 from test_spares import wait_log
 
+FLAGS = ["--election-timeout-ms", "3000", *OVERCOMMIT]
 LARGE = 130 * MIB
 
 
@@ -24,7 +27,7 @@ LARGE = 130 * MIB
 def three_regions(flags: Sequence[str] = ()) -> Iterator[Merged]:
     """Each node has room for one large value, and leads the group of its region."""
     need_killing_limits()
-    cluster = Merged(flags=["--election-timeout-ms", "3000", *OVERCOMMIT, *flags])
+    cluster = Merged(flags=[*FLAGS, *flags])
     with memory_cgroups([256] * len(REGIONS)) as wrapper, limited(cluster, wrapper):
         for region in REGIONS[1:]:
             cluster.run("group", "add", region, region)
@@ -58,7 +61,7 @@ def wait_applied(cluster: Cluster) -> None:
         of_groups = zip(*(node.status()["groups"] for node in cluster.nodes), strict=True)
         return all(min(copy["applied"] for copy in copies) == max(copy["last"] for copy in copies) for copies in of_groups)
 
-    wait_for(is_applied, timeout=TIMEOUT_S, what="all nodes to apply all entries", check=cluster.check_crashes)
+    wait_for(is_applied, what="all nodes to apply all entries", check=lambda: [node.check_alive() for node in cluster.nodes])
 
 
 def expect_one_winner(commands_of: Callable[[str], list[Command]]) -> None:
@@ -142,3 +145,45 @@ def without_overcommit_no_group_takes_more_than_an_equal_part() -> None:
         for size, n_taken in ((LARGE, 0), (30 * MIB, 3)):
             replies = at_once(cluster, lambda prefix, size=size: [("SETRANGE", prefix + "large", size, "x")])
             expect_equal(list(replies.values()).count([size + 1]), n_taken, f"the writes that were taken of {replies}")
+
+
+@test
+def a_large_value_is_merged_into_all_regions() -> None:
+    """Each node holds it three times, and a merge copies it several times more."""
+    with three_regions() as cluster:
+        cluster.run("prefix", "merge", "m:")
+        cluster.nodes[0].call("SETRANGE", "m:large", 50 * MIB, "x")
+        cluster.wait_value(50 * MIB + 1, "STRLEN", "m:large")
+        for node in cluster.nodes:
+            wait_for(lambda node=node: account(node, "data") > 150 * MIB, what="three copies", check=node.check_alive)
+
+
+@contextlib.contextmanager
+def two_shards() -> Iterator[ShardedCluster]:
+    need_killing_limits()
+    cluster = ShardedCluster([3], regions=REGIONS, flags=FLAGS, starts=False)
+    with memory_cgroups([256] * 3) as first, memory_cgroups([256] * 3, "second") as second, cluster:
+        limited(cluster.first, first).start()
+        shard = cluster.empty_shard(size=3)
+        limited(shard, second).start()
+        cluster.admit(shard)
+        for region in REGIONS[1:]:
+            run("group", "add", region, region, "--addr", addr(cluster.first))
+        run("shard", "rebalance", "--addr", addr(cluster.first))
+        yield cluster
+
+
+@test
+def requests_across_shards_take_more_than_an_equal_part_at_either_shard() -> None:
+    size, script = 85 * MIB, "redis.call('SETRANGE', KEYS[1], ARGV[1], 'x') return redis.call('INCR', KEYS[2])"
+
+    with two_shards() as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        keys = [key_in_slots(slots) for slots in (range(4000), range(12000, 16384))]
+        for large, counter in (keys, reversed(keys)):
+            replies = client.pipeline([("MULTI",), ("SETRANGE", large, size, "x"), ("INCR", counter), ("EXEC",)])
+            expect_equal(replies[-1], [size + 1, 1], "the transaction's reply")
+            client.once("DEL", large)
+            wait_for(lambda: all(account(node, "used") < size // 2 for node in cluster.nodes), what="free memory")
+            expect_equal(client.once("EVAL", script, 2, large, counter, size), 2, "the script's reply")
+            client.once("DEL", large, counter)
+            wait_for(lambda: all(account(node, "used") < size // 2 for node in cluster.nodes), what="free memory")
