@@ -27,8 +27,8 @@ void snapshot_hold_end(struct snapshot_hold *hold)
 }
 
 /* An entry that has begun can't wait. */
-enum hold_verdict snapshot_hold_update(struct snapshot_hold *hold, const struct replica *r,
-                                       enum replica_view_memory memory, uint64_t bytes, bool is_emitting)
+enum hold_result snapshot_hold_update(struct snapshot_hold *hold, const struct replica *r,
+                                      enum replica_view_memory memory, uint64_t bytes, bool is_emitting)
 {
     const bool begins = !hold->is_on || r->apply.busy;
 
@@ -43,7 +43,7 @@ enum hold_verdict snapshot_hold_update(struct snapshot_hold *hold, const struct 
 
 /* A leader can neither begin to serve nor hand over while it holds, so the attempt ends. Leadership may come back, and
  * the log must be compacted all the same: handovers are limited. */
-enum hold_verdict snapshot_hold_check(struct snapshot_hold *hold, struct replica *r)
+enum hold_result snapshot_hold_check(struct snapshot_hold *hold, struct replica *r)
 {
     const uint64_t now_us = replica_now_us(r);
 

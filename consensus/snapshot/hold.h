@@ -24,7 +24,7 @@ struct snapshot_hold {
     uint64_t until_us;  /* the attempt is given up then, unless it has emitted more */
 };
 
-enum hold_verdict {
+enum hold_result {
     HOLD_GOES_ON,
     HOLD_OUTRUN,     /* the old values don't fit, and entries can't wait */
     HOLD_STALLED,    /* entries have waited for long, and nothing was emitted */
@@ -37,9 +37,9 @@ void snapshot_hold_begin(struct snapshot_hold *hold, struct replica *r, uint64_t
 void snapshot_hold_outrun(struct snapshot_hold *hold);
 void snapshot_hold_end(struct snapshot_hold *hold);
 /* Turns the hold on or off, for an attempt that has emitted `bytes`, and may have more to emit. */
-enum hold_verdict snapshot_hold_update(struct snapshot_hold *hold, const struct replica *r,
-                                       enum replica_view_memory memory, uint64_t bytes, bool is_emitting);
+enum hold_result snapshot_hold_update(struct snapshot_hold *hold, const struct replica *r,
+                                      enum replica_view_memory memory, uint64_t bytes, bool is_emitting);
 /* Call it once in each loop iteration. Returns whether the hold has lasted too long. */
-enum hold_verdict snapshot_hold_check(struct snapshot_hold *hold, struct replica *r);
+enum hold_result snapshot_hold_check(struct snapshot_hold *hold, struct replica *r);
 
 #endif

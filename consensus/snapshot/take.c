@@ -89,7 +89,7 @@ static void fail(struct replica *r, enum replica_status status, uint64_t retry_u
     snapshot_requests_answer(&r->take.requests, status, NULL);
 }
 
-static void obey(struct replica *r, enum hold_verdict verdict)
+static void obey(struct replica *r, enum hold_result result)
 {
     static const char *const reasons[] = {
         [HOLD_OUTRUN] = "writes changed the data faster than it could be written",
@@ -98,13 +98,13 @@ static void obey(struct replica *r, enum hold_verdict verdict)
         [HOLD_HANDED_OVER] = "writes had to wait for it, so this leader hands over and retries as a follower",
     };
 
-    if (verdict == HOLD_OUTRUN) {
+    if (result == HOLD_OUTRUN) {
         snapshot_hold_outrun(&r->take.hold);
     }
-    if (verdict != HOLD_GOES_ON) {
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, reasons[verdict]);
+    if (result != HOLD_GOES_ON) {
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, reasons[result]);
     }
-    if (verdict == HOLD_HANDED_OVER) { /* the next attempt must come before the successor's, or they would swap again */
+    if (result == HOLD_HANDED_OVER) { /* the next attempt must come before the successor's, or they would swap again */
         r->take.retry_term = r->core.term;
     }
 }

@@ -14,6 +14,7 @@ from cgroups import cgroup_of, memory_cgroups, resize
 from cluster import Cluster, Node, RespError, wait_for
 from harness import Skip, expect, expect_equal, expect_same_content, test
 from test_backup import addr, run
+from test_disk import DISK_FLAGS, small_disks
 from test_memory import MIB
 from test_memory_account import CGROUP, TIMEOUT_S, account, limited, need_real_sizes
 from test_memory_swap import LARGEST, warnings
@@ -78,6 +79,30 @@ def a_learner_that_the_data_outgrows_stays_up_until_it_fits_again() -> None:
         leader.call("FLUSHALL")
         expect_same_content(leader.cluster)
         wait_for(lambda: "node-memory" not in warnings(leader), what="the warning to end")
+
+
+@test
+def a_learner_whose_log_has_filled_its_disk_recovers_when_the_data_fits_again() -> None:
+    """It takes no snapshot while it applies nothing, so its log only grows."""
+    def fills_disk() -> bool:
+        leader.call("SET", "hot", os.urandom(1000000))
+        return "no space left" in small.log_text()
+
+    need_real_sizes()
+    cluster = Cluster(3, flags=[*NO_EVICTION, *DISK_FLAGS])
+    small = cluster.nodes[2]
+    with small_disks([small], 80), limited(cluster, 'case " $* " in *"/node-3 "*) ulimit -d 130000;; esac; exec'):
+        if cluster.leader() is small:
+            run("transfer", 1, "--addr", addr(cluster))
+        run("member", "demote", 3, "--addr", addr(cluster))
+        leader = cluster.leader()
+        wait_for(lambda: int(leader.info("memory")["maxmemory"]) > 200 * MIB, what="the learner's bound to go")
+        for key in range(300):
+            leader.call("SETRANGE", key, 500000, "x")
+        wait_for(fills_disk, what="a full disk", check=small.check_alive)
+        leader.call("FLUSHALL")
+        leader.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        expect_same_content(cluster)
 
 
 def need_killing_limits() -> None:

@@ -1,4 +1,5 @@
-/* Writes that would take a group past its allowance wait, and then run once, in the order of their connection. */
+/* Writes that need memory which the node's other groups may use wait, and then run once, in the order of their
+ * connection. */
 #include <check.h>
 
 #include "cmd/lockstepd/executor/internal.h"
@@ -86,6 +87,33 @@ START_TEST(deleted_memory_is_not_taken_again_without_asking)
 }
 END_TEST
 
+static uint64_t nothing_used(void *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
+START_TEST(a_measurement_waits_while_another_group_has_the_turn)
+{
+    static struct account account = {.measure = nothing_used, .flying = nothing_used};
+    struct account_turn other = {0};
+
+    account_tick(&account, 32 * MIB, 0);
+    apply("SETRANGE a 4000000 x");
+    ex->config.account = &account;
+    ck_assert(account_turn_take(&account, &other, 20 * MIB));
+    const uint64_t n_batches = ex->stats.batches;
+    struct test_request *copy = submit("COPY a b");
+    settle_all();
+    ck_assert_uint_eq(ex->stats.batches, n_batches);
+    account_turn_end(&account, &other);
+    for (unsigned i = 0; i < 10 && !copy->ended; i++) {
+        settle_all();
+    }
+    assert_reply(copy, ":1");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("allowance");
@@ -95,6 +123,7 @@ int main(void)
     tcase_add_loop_test(tc, other_connections_pass_a_write_that_waits, 0, 3);
     tcase_add_test(tc, a_write_that_is_refused_in_its_turn_gives_the_turn_up);
     tcase_add_loop_test(tc, deleted_memory_is_not_taken_again_without_asking, 0, 3);
+    tcase_add_test(tc, a_measurement_waits_while_another_group_has_the_turn);
     suite_add_tcase(suite, tc);
     return suite_run(suite);
 }

@@ -25,7 +25,7 @@
 
 struct group {
     uint64_t voter;
-    uint64_t bytes, spillable, overhead, limit;
+    uint64_t bytes, spillable, overhead, limit, peak;
     bool is_silent, lacks_content, merges;
 };
 
@@ -134,7 +134,7 @@ void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t 
 }
 void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity)
 {
-    (void)executor, (void)capacity;
+    ((struct group *)executor)->peak = capacity->peak_bytes;
 }
 uint64_t executor_flying_bytes(const struct executor *executor)
 {
@@ -641,6 +641,17 @@ START_TEST(data_that_is_too_large_gets_the_limit_at_which_it_fits)
 }
 END_TEST
 
+START_TEST(working_memory_leaves_what_the_other_groups_may_add)
+{
+    share_at(8);
+    shared.account.fatal_bytes = 400 * MB;
+    shared.idle_bytes = 0;
+    node_memory_iteration_end(&shared);
+    ck_assert_uint_gt(groups[0].peak, groups[0].limit);
+    ck_assert_uint_le(groups[0].peak + groups[1].limit + groups[2].limit, 400 * MB);
+}
+END_TEST
+
 START_TEST(a_group_that_loads_a_snapshot_counts_as_before)
 {
     share_at(8);
@@ -683,6 +694,7 @@ int main(void)
     tcase_add_test(tests, a_passing_peak_leaves_memory_for_idle_clients);
     tcase_add_test(tests, clients_keep_no_more_than_stays_free_below_the_ceiling);
     tcase_add_test(tests, overhead_lowers_the_default_limit);
+    tcase_add_test(tests, working_memory_leaves_what_the_other_groups_may_add);
     tcase_add_test(tests, a_group_that_loads_a_snapshot_counts_as_before);
     tcase_add_test(tests, an_upgrade_keeps_the_default_limit_as_far_as_it_fits);
     tcase_add_test(tests, data_that_is_too_large_gets_the_limit_at_which_it_fits);
