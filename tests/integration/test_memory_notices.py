@@ -115,6 +115,17 @@ def pipelines_to_three_groups_together_stay_within_the_memory() -> None:
 
 
 @test
+def writes_that_were_admitted_during_a_pause_together_stay_within_the_memory() -> None:
+    with three_regions() as cluster:
+        for node in cluster.nodes:
+            node.call("CLIENT", "PAUSE", 2000, "WRITE")
+        replies = at_once(cluster, lambda prefix: [("SETRANGE", f"{prefix}{n}", 60000, "x") for n in range(3000)])
+        n_taken = sum(of_region.count(60001) for of_region in replies.values())
+        expect(180 * MIB < n_taken * 60000 < 240 * MIB, "%d writes of 60 KB were taken", n_taken)
+        wait_applied(cluster)
+
+
+@test
 def a_large_write_does_not_wait_for_good_for_a_region_that_is_down() -> None:
     with three_regions() as cluster:
         cluster.nodes[2].kill()

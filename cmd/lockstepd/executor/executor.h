@@ -239,10 +239,13 @@ void executor_set_capacity(struct executor *executor, const struct executor_capa
 uint64_t executor_flying_bytes(const struct executor *executor);
 /* Returns the size of the largest write for which keys are being evicted, or have just been, or 0. */
 uint64_t executor_awaited_bytes(const struct executor *executor);
-/* Returns about the store_resident_memory that the dataset will have when all accepted writes are applied. */
+/* These return the dataset's store_resident_memory now, and about what it will be when all accepted writes are applied.
+ */
+uint64_t executor_resident_bytes(const struct executor *executor);
 uint64_t executor_expected_bytes(const struct executor *executor);
-/* Writes wait if they would take executor_expected_bytes above `bytes`, unless that is 0. */
-void executor_set_allowance(struct executor *executor, uint64_t bytes);
+/* Writes wait if they would take executor_expected_bytes above `bytes`, unless that is 0. With `takes_back`, so do
+ * those that are admitted and not proposed yet. */
+void executor_set_allowance(struct executor *executor, uint64_t bytes, bool takes_back);
 /* Returns the allowance that a write waits for, or has got and not used yet; 0: there is no such write. */
 uint64_t executor_wanted_bytes(const struct executor *executor);
 /* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */

@@ -50,11 +50,16 @@ static uint64_t expected_size(const struct executor *ex)
     return saturating_sub(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
 }
 
+uint64_t executor_resident_bytes(const struct executor *ex)
+{
+    return store_resident_memory(ex->config.store, ex->writes.admission.capacity.is_tiered);
+}
+
 uint64_t executor_expected_bytes(const struct executor *ex)
 {
     const struct admission *a = &ex->writes.admission;
 
-    return saturating_sub(store_resident_memory(ex->config.store, a->capacity.is_tiered) + in_flight(ex) +
+    return saturating_sub(executor_resident_bytes(ex) + in_flight(ex) +
                               saturating_sub(a->reserved.resident_bytes, a->reserved.bytes),
                           a->evicting_bytes);
 }
@@ -62,10 +67,7 @@ uint64_t executor_expected_bytes(const struct executor *ex)
 /* Returns how much of `limit`, one of those in executor_capacity, the applied data leaves free. */
 static uint64_t resident_free(const struct executor *ex, uint64_t limit)
 {
-    const bool is_tiered = ex->writes.admission.capacity.is_tiered;
-
-    return limit != 0 ? saturating_sub(limit, store_resident_memory(ex->config.store, is_tiered) + prepared_bytes(ex))
-                      : INT64_MAX;
+    return limit != 0 ? saturating_sub(limit, executor_resident_bytes(ex) + prepared_bytes(ex)) : INT64_MAX;
 }
 
 /* How far the expected size of the dataset is below `bytes`. */

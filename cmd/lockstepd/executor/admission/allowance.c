@@ -6,7 +6,7 @@
 /* A waiting write asks again within this time. One that was let through begins to run within it. */
 #define WANTED_US 1000000u
 
-/* What was released since the allowance was set may go to another group, so no write counts on it. */
+/* What was deleted since the allowance was set may go to another group, so no write counts on it. */
 static bool fits(const struct executor *ex, uint64_t bytes)
 {
     const struct allowance *a = &ex->writes.allowance;
@@ -24,7 +24,7 @@ static bool ask(struct executor *ex, uint64_t bytes, uint64_t reserved_bytes)
         return true;
     }
     if (bytes >= a->wanted.added_bytes || executor_wanted_bytes(ex) == 0) {
-        a->wanted = (struct wanted){bytes, executor_expected_bytes(ex) + more, exec_now_us(ex) + WANTED_US};
+        a->wanted = (struct wanted){bytes, executor_expected_bytes(ex) + more, exec_now_us(ex) + WANTED_US, false};
     }
     return false;
 }
@@ -35,12 +35,17 @@ static void use(struct allowance *a, uint64_t bytes)
     a->wanted = bytes >= a->wanted.added_bytes - a->wanted.added_bytes / 8 ? (struct wanted){0} : a->wanted;
 }
 
+/* A speculation reserves nothing ahead, so the writes that follow it must leave it room. */
 bool allowance_admits(struct executor *ex, uint64_t bytes, bool is_speculated)
 {
-    const bool admits = ask(ex, bytes, 0);
+    struct allowance *a = &ex->writes.allowance;
 
+    if (!is_speculated && a->wanted.runs_again && executor_wanted_bytes(ex) != 0) {
+        return fits(ex, bytes + a->wanted.added_bytes);
+    }
+    const bool admits = ask(ex, bytes, 0);
     if (admits && !is_speculated) {
-        use(&ex->writes.allowance, bytes);
+        use(a, bytes);
     }
     return admits;
 }
@@ -55,6 +60,10 @@ bool allowance_admits_speculation(struct executor *ex, uint64_t reserved_bytes)
     const bool admits = ask(ex, bytes, reserved_bytes);
 
     ex->writes.allowance.speculated_bytes = admits ? bytes : 0;
+    if (!admits) {
+        ex->writes.allowance.has_held_back = true;
+        executor_schedule(ex);
+    }
     return admits;
 }
 
@@ -68,9 +77,24 @@ void allowance_speculation_ended(struct executor *ex)
     }
 }
 
+/* The request waits for the next loop iteration at least, in which the node can act. */
 bool allowance_is_raised(struct executor *ex)
 {
-    return ask(ex, ex->writes.allowance.wanted.added_bytes, 0);
+    struct allowance *a = &ex->writes.allowance;
+
+    if (a->has_held_back || !ask(ex, a->wanted.added_bytes, 0)) {
+        return false;
+    }
+    a->wanted.runs_again = true;
+    return true;
+}
+
+bool allowance_take_overdraft(struct executor *ex)
+{
+    const bool is_overdrawn = ex->writes.allowance.is_overdrawn;
+
+    ex->writes.allowance.is_overdrawn = false;
+    return is_overdrawn;
 }
 
 void allowance_forget(struct executor *ex, const struct exec_request *write)
@@ -80,19 +104,21 @@ void allowance_forget(struct executor *ex, const struct exec_request *write)
     }
 }
 
-void executor_set_allowance(struct executor *ex, uint64_t bytes)
+void executor_set_allowance(struct executor *ex, uint64_t bytes, bool takes_back)
 {
     struct allowance *a = &ex->writes.allowance;
 
     if (bytes == 0 && a->bytes == 0) {
         return;
     }
-    const uint64_t left = saturating_sub(bytes, executor_expected_bytes(ex));
+    const uint64_t left = saturating_sub(bytes, executor_resident_bytes(ex));
     if ((bytes == 0 || left > a->left_bytes) && executor_wanted_bytes(ex) != 0) {
         executor_schedule(ex);
     }
     a->bytes = bytes;
     a->left_bytes = left;
+    a->has_held_back = false;
+    a->is_overdrawn = takes_back && bytes != 0 && executor_expected_bytes(ex) > bytes;
     admission_update(ex);
 }
 

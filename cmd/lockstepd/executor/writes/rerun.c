@@ -120,7 +120,8 @@ static bool may_requeue(const struct exec_request *write, const struct store_req
     const bool is_in_scope = scope == RERUN_ALL ? batch_needs_speculation(write, in) || admission_has_growth_rule(in)
                                                 : batch_needs_speculation(write, in) && write->reach != EXEC_REACH_SLOT;
 
-    return scope == RERUN_LANE || (is_in_scope && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES));
+    return scope == RERUN_LANE ||
+           ((is_in_scope || scope == RERUN_CLIENTS) && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES));
 }
 
 /* Takes the write out of its batch, to be queued again. Time in the backlog must not count as waiting for a move, or as
@@ -170,7 +171,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
             queue_refuse(request, ERROR_NO_MEMORY);
         } else if (leaving != NULL &&
                    (may_requeue(request, &reader.request, leaving->scope) || would_overtake(request))) {
-            request->history.has_had_turn = leaving->scope != RERUN_ALL;
+            request->history.has_had_turn = leaving->scope != RERUN_ALL && leaving->scope != RERUN_CLIENTS;
             requeue(request, &reader.request, &leaving->firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));

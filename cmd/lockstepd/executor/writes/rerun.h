@@ -11,8 +11,9 @@
 /* Rebuild the queued batches after the oldest one has failed. No batch may be open. Frees batches that become empty. */
 void rerun_prepare(struct executor *ex, const struct store_failure *failure);
 
-/* RERUN_ALL takes scripts, and writes that have reserved memory: that stays with the batch that was split. */
-enum rerun_scope { RERUN_CROSS_SHARD, RERUN_ALL, RERUN_LANE };
+/* RERUN_ALL takes scripts, and writes that have reserved memory: that stays with the batch that was split.
+ * RERUN_CLIENTS also takes plain writes. */
+enum rerun_scope { RERUN_CROSS_SHARD, RERUN_ALL, RERUN_CLIENTS, RERUN_LANE };
 /* Call when no speculation runs and no batch is open. The requests in `scope` leave their batches and are routed again,
  * so they queue up after the other writes and are checked against their effects. Sessions keep their order, except
  * that those with an entry in flight come last. */

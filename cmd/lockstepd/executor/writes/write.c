@@ -317,6 +317,21 @@ static void requeue_if_lagging(struct executor *ex)
     }
 }
 
+/* A batch whose scripts have begun stays: their speculation is checked on its own. */
+static void requeue_if_overdrawn(struct executor *ex)
+{
+    struct writes *w = &ex->writes;
+    const bool has_effects =
+        !list_empty(&w->queue) && LIST_OWNER(w->queue.next, struct exec_batch, link)->effects != NULL;
+
+    if (ex->scripts.batch == NULL && !has_effects && allowance_take_overdraft(ex)) {
+        if (w->open != NULL) {
+            close_open(w);
+        }
+        rerun_requeue(ex, RERUN_CLIENTS);
+    }
+}
+
 static void rerun_if_failed(struct executor *ex)
 {
     struct store_failure failure;
@@ -429,6 +444,7 @@ void writes_propose(struct executor *ex)
         return;
     }
     w->paused_until_us = 0;
+    requeue_if_overdrawn(ex);
     tick_if_due(ex);
     if (!route_awaits_origin(ex)) {
         eviction_keep_headroom(ex);
@@ -445,6 +461,7 @@ void writes_propose(struct executor *ex)
             break;
         }
         requeue_if_lagging(ex);
+        requeue_if_overdrawn(ex);
     }
     if (w->open != NULL && list_empty(&w->queue) && w->group_commit.entries < ex->limits.entries_in_flight &&
         may_close(ex)) {

@@ -26,7 +26,7 @@ struct view {
     struct group *group;
     uint64_t bytes;        /* executor_expected_bytes */
     uint64_t ticket;       /* 0 if the group has no notice */
-    uint64_t notice_bytes; /* by how much the notice exceeds `bytes` */
+    uint64_t notice_bytes; /* the size that it announces, or 0 */
     uint64_t fresh_us;     /* replica_fresh_us */
     uint64_t revision;     /* identifies the notice */
     bool is_silent;
@@ -44,7 +44,7 @@ static struct view view_of(struct group *group)
     if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
         store_setting_number(group_store(group), SIZE_SETTING, &size) &&
         store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
-        v.notice_bytes = saturating_sub(size, v.bytes);
+        v.notice_bytes = size;
         v.revision = setting.revision;
     }
     return v;
@@ -160,22 +160,24 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
 
 /* Returns the allowance of group `i`, or 0 without overcommit. It is the least of all values in this period and the one
  * before. A period ends when this node has applied what the other groups had acknowledged at its start. So the group
- * adds no more than its part before it has seen what the others did with theirs. While the least part is not free
- * beside a notice, no period ends, or such parts would add up. */
+ * adds no more than its part before it has seen what the others did with theirs. They can't see its writes in flight,
+ * so those count against that part. While the least part is not free beside a notice, no period ends, or such parts
+ * would add up. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
+    const uint64_t applied = executor_resident_bytes(group_executor(views[i].group));
     const uint64_t least = 2 * overcommit->grace_bytes / n;
     uint64_t taken = overcommit->grace_bytes;
     bool has_seen_all = true, is_contested = false;
 
     for (unsigned j = 0; j < n; j++) {
-        taken += views[j].bytes + (has_notice(&views[j]) ? views[j].notice_bytes : 0);
+        taken += max_u64(j == i ? applied : views[j].bytes, has_notice(&views[j]) ? views[j].notice_bytes : 0);
         is_contested = is_contested || has_notice(&views[j]);
         has_seen_all = has_seen_all && (j == i || views[j].is_silent || views[j].fresh_us >= w->period_us);
     }
     const uint64_t part = saturating_sub(overcommit->resident_max, taken) / n;
-    const uint64_t bytes = views[i].bytes + (w->is_granted ? views[i].notice_bytes : 0) + max_u64(part, least);
+    const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + max_u64(part, least);
 
     if (w->period_us == 0 || (has_seen_all && (part >= least || !is_contested))) {
         w->allowance_bytes = w->period_us != 0 ? w->period_bytes : bytes;
@@ -209,6 +211,8 @@ void notices_advance(struct notices *notices, struct node *node, struct node_mem
             w->period_us = 0;
             node_memory_renew(memory); /* the last measurement may include the write's own speculation */
         }
-        executor_set_allowance(group_executor(group), allow(w, views, n, i, &memory->overcommit));
+        /* Until a withdrawal is applied, the notice covers the writes before it. */
+        const bool withdraws = views[i].ticket != 0 && w->term == 0;
+        executor_set_allowance(group_executor(group), allow(w, views, n, i, &memory->overcommit), !withdraws);
     }
 }

@@ -116,8 +116,8 @@ bool outgrown_may_grow(void *ctx)
     }
     o->measured_ms = m->buffers.now_ms;
     o->steps = 0;
-    if (left >= LAST_MARGIN_BYTES + STEP_BYTES || !is_killed_within(m, LAST_MARGIN_BYTES + STEP_BYTES)) {
-        o->steps = min_u64(saturating_sub(left, LAST_MARGIN_BYTES + STEP_BYTES) / STEP_BYTES, STEPS_MAX);
+    if (left >= LAST_MARGIN_BYTES || !is_killed_within(m, LAST_MARGIN_BYTES)) {
+        o->steps = min_u64(saturating_sub(left, LAST_MARGIN_BYTES) / STEP_BYTES, STEPS_MAX);
         o->waits_since_ms = 0;
         return true;
     }

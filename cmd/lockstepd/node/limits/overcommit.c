@@ -19,7 +19,7 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
 {
     const uint64_t margin = max_u64(m->budget.bytes / 16, min_u64(MARGIN_BYTES, m->budget.bytes / 4));
     const uint64_t used = m->account.measure(m->account.ctx);
-    const uint64_t garbage = min_u64(data.garbage_bytes, saturating_sub(used, m->held_bytes));
+    const uint64_t garbage = min_u64(data.garbage_bytes, saturating_sub(used, m->held_bytes + margin));
     const uint64_t left = min_u64(machine_memory_left(&m->budget, used, ""), INT64_MAX / 4) + garbage;
     const uint64_t lacking = saturating_sub(margin, left + m->account.used_bytes - node_memory_calm(m));
     const uint64_t held = m->held_bytes + data.cold_bytes;
