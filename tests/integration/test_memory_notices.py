@@ -115,12 +115,15 @@ def pipelines_to_three_groups_together_stay_within_the_memory() -> None:
 
 
 @test
-def writes_that_were_admitted_during_a_pause_together_stay_within_the_memory() -> None:
-    with three_regions() as cluster:
-        for node in cluster.nodes:
-            node.call("CLIENT", "PAUSE", 2000, "WRITE")
-        replies = at_once(cluster, lambda prefix: [("SETRANGE", f"{prefix}{n}", 60000, "x") for n in range(3000)])
-        n_taken = sum(of_region.count(60001) for of_region in replies.values())
+def writes_in_the_queues_of_paused_groups_count_against_the_memory() -> None:
+    def write(n: int, region: str) -> int:
+        with cluster.nodes[n].client(TIMEOUT_S) as client:
+            return int(client.pipeline([("SETRANGE", f"{region}:{i}", 60000, "x") for i in range(4000)]).count(60001))
+
+    with three_regions() as cluster, concurrent.futures.ThreadPoolExecutor(len(REGIONS)) as pool:
+        for node, region in zip(cluster.nodes[:2], REGIONS, strict=False):
+            node.call("LOCKSTEP", "SNAPSHOT", "MARK", 2000, "GROUP", region)  # it proposes nothing for so many ms
+        n_taken = sum(pool.map(write, range(len(REGIONS)), REGIONS))
         expect(180 * MIB < n_taken * 60000 < 240 * MIB, "%d writes of 60 KB were taken", n_taken)
         wait_applied(cluster)
 

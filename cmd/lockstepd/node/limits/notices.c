@@ -27,7 +27,6 @@ struct view {
     uint64_t bytes;        /* executor_expected_bytes */
     uint64_t ticket;       /* 0 if the group has no notice */
     uint64_t notice_bytes; /* the size that it announces, or 0 */
-    uint64_t fresh_us;     /* replica_fresh_us */
     uint64_t revision;     /* identifies the notice */
     bool is_silent;
 };
@@ -38,9 +37,9 @@ static struct view view_of(struct group *group)
     struct store_setting setting;
     uint64_t size = 0;
 
-    v.fresh_us = replica_fresh_us(group_replica(group));
-    v.is_silent = group_is_retired(group) ||
-                  (group_now_us(group) > v.fresh_us + SILENCE_US && !executor_store_is_busy(group_executor(group)));
+    v.is_silent =
+        group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
+                                    !executor_store_is_busy(group_executor(group)));
     if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
         store_setting_number(group_store(group), SIZE_SETTING, &size) &&
         store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
@@ -127,7 +126,7 @@ static bool is_first(const struct notice_writer *w, const struct view *views, un
 static bool lead(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
 {
     const struct view *own = &views[i];
-    const uint64_t wanted = executor_wanted_bytes(group_executor(own->group));
+    const uint64_t wanted = max_u64(executor_wanted_bytes(group_executor(own->group)), w->renews ? own->bytes + 1 : 0);
     const uint64_t term = replica_term(group_replica(own->group));
     uint64_t last_ticket = 0;
     char name[STORE_SETTING_NAME_MAX];
@@ -158,35 +157,29 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* Returns the allowance of group `i`, or 0 without overcommit. It is the least of all values in this period and the one
- * before. A period ends when this node has applied what the other groups had acknowledged at its start. So the group
- * adds no more than its part before it has seen what the others did with theirs. They can't see its writes in flight,
- * so those count against that part. While the least part is not free beside a notice, no period ends, or such parts
- * would add up. */
+/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once, but rises only with a notice: nothing
+ * else shows what the other groups have in flight. A group that has used half of it renews it before a write has to
+ * wait. The least part keeps a full cache going. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
     const uint64_t applied = executor_resident_bytes(group_executor(views[i].group));
-    const uint64_t least = 2 * overcommit->grace_bytes / n;
     uint64_t taken = overcommit->grace_bytes;
-    bool has_seen_all = true, is_contested = false;
 
+    if (overcommit->grace_bytes == 0) {
+        w->allowance_bytes = 0;
+        w->renews = false;
+        return 0;
+    }
     for (unsigned j = 0; j < n; j++) {
         taken += max_u64(j == i ? applied : views[j].bytes, has_notice(&views[j]) ? views[j].notice_bytes : 0);
-        is_contested = is_contested || has_notice(&views[j]);
-        has_seen_all = has_seen_all && (j == i || views[j].is_silent || views[j].fresh_us >= w->period_us);
     }
-    const uint64_t part = saturating_sub(overcommit->resident_max, taken) / n;
-    const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + max_u64(part, least);
+    const uint64_t part = max_u64(saturating_sub(overcommit->resident_max, taken), 2 * overcommit->grace_bytes) / n;
+    const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + part;
 
-    if (w->period_us == 0 || (has_seen_all && (part >= least || !is_contested))) {
-        w->allowance_bytes = w->period_us != 0 ? w->period_bytes : bytes;
-        w->period_bytes = bytes;
-        w->period_us = group_now_us(views[i].group);
-    }
-    w->period_bytes = min_u64(w->period_bytes, bytes);
-    w->allowance_bytes = min_u64(w->allowance_bytes, bytes);
-    return overcommit->grace_bytes != 0 ? w->allowance_bytes : 0;
+    w->allowance_bytes = w->allowance_bytes != 0 ? min_u64(w->allowance_bytes, bytes) : bytes;
+    w->renews |= views[i].ticket == 0 && views[i].bytes > applied && w->allowance_bytes < applied + part / 2;
+    return w->allowance_bytes;
 }
 
 void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory)
@@ -208,7 +201,8 @@ void notices_advance(struct notices *notices, struct node *node, struct node_mem
             continue;
         }
         if (!w->is_pending && group_now_us(group) >= w->retry_us && lead(w, views, n, i)) {
-            w->period_us = 0;
+            w->allowance_bytes = 0;
+            w->renews = false;
             node_memory_renew(memory); /* the last measurement may include the write's own speculation */
         }
         /* Until a withdrawal is applied, the notice covers the writes before it. */

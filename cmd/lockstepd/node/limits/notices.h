@@ -1,9 +1,9 @@
 /* With overcommit, each group may take all memory that is free (overcommit.h). The groups' leaders may be on different
  * nodes, so they must agree on which of them takes it.
  *
- * Without asking, a group may add an equal part of the free memory: its *allowance*. That is renewed as the leader sees
- * what the others have added. A write that needs more waits, while its leader takes these steps. All of them are
- * settings, each in the log of the group that writes it.
+ * Without asking, a group may add an equal part of the free memory: its *allowance*. To add more, or to renew the
+ * allowance, its leader takes these steps, while a write that needs more waits. All of them are settings, each in the
+ * log of the group that writes it.
  *
  * 1. The leader posts a *notice*: the size that its group will have, and a ticket above all tickets that it sees.
  * 2. Each other leader counts that size as taken, and acknowledges the notice. The acknowledgement follows the writes
@@ -28,13 +28,12 @@ struct node_memory;
 struct notices {
     /* private */
     struct notice_writer {
-        uint64_t allowance_bytes;
-        uint64_t period_us;    /* when the allowance last rose; 0: it begins anew */
-        uint64_t period_bytes; /* the least allowance that was computed since then */
-        uint64_t term;         /* in which this node has posted a notice; 0 once that is being withdrawn */
-        uint64_t posted_us;    /* when the notice was applied */
-        uint64_t retry_us;     /* no command is submitted before this time */
+        uint64_t allowance_bytes; /* 0: it begins anew */
+        uint64_t term;            /* in which this node has posted a notice; 0 once that is being withdrawn */
+        uint64_t posted_us;       /* when the notice was applied */
+        uint64_t retry_us;        /* no command is submitted before this time */
         bool is_granted;
+        bool renews;     /* the group needs a notice, although no write waits yet */
         bool is_pending; /* a command has not ended yet */
     } groups[CONFIG_GROUPS_MAX];
 };
