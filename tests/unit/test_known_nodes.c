@@ -62,10 +62,16 @@ static bool every(void *ctx, uint64_t id)
     return true;
 }
 
+/* If the disk is slow, the node is accepted only when it comes again. */
 static enum known_nodes_status meet_copy(struct known_nodes *known, uint64_t id, uint32_t copy, uint64_t incarnation)
 {
     const struct known_node node = {id, copy, incarnation};
+    const enum known_nodes_status status = known_nodes_meet(known, &node, every, NULL);
 
+    if (status != KNOWN_NODES_IO || errno != EINPROGRESS) {
+        return status;
+    }
+    ck_assert(disk_work_drain(60000));
     return known_nodes_meet(known, &node, every, NULL);
 }
 
@@ -246,8 +252,8 @@ START_TEST(a_node_is_accepted_only_when_a_disk_that_hung_has_stored_it)
     ck_assert_int_eq(meet(known, 2, 22), KNOWN_NODES_OK);
     ck_assert_int_eq(sem_init(&disk, 0, 0), 0);
     ck_assert_int_eq(disk_work_write(hang_cb, dir, "other", "", 0), EINPROGRESS);
-    ck_assert_int_eq(meet(known, 3, 33), KNOWN_NODES_IO);
-    ck_assert_int_eq(meet(known, 3, 33), KNOWN_NODES_IO);
+    ck_assert_int_eq(known_nodes_meet(known, &(struct known_node){3, 1, 33}, every, NULL), KNOWN_NODES_IO);
+    ck_assert_int_eq(known_nodes_meet(known, &(struct known_node){3, 1, 33}, every, NULL), KNOWN_NODES_IO);
     ck_assert_int_eq(meet(known, 2, 22), KNOWN_NODES_OK);
     ck_assert_int_eq(sem_post(&disk), 0);
     ck_assert(disk_work_drain(60000));
