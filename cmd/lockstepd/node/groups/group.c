@@ -23,7 +23,6 @@
 #include "consensus/env/uv.h"
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
-#include "store/address_space.h"
 #include "store/settings.h"
 #include "store/request_ids.h"
 #include "store/search.h"
@@ -716,9 +715,6 @@ void group_iteration_end(struct group *group)
     end_work(&piece);
 }
 
-/* Enough calls of store_give_back to keep up with what other groups add in a loop iteration. */
-#define GIVE_BACK_STEPS 4u
-
 /* Compact the store incrementally. After a mass delete, the work continues in each loop iteration. */
 static void tidy_store(struct group *group)
 {
@@ -733,12 +729,6 @@ void group_work(struct group *group)
     executor_set_time_slice_us(group->executor, is_limited(group) ? SHARE_US_MIN : 0);
     executor_work(group->executor);
     failures_blame(NULL);
-    if (group->config.share != NULL && executor_applying(group->executor) == 0) {
-        /* Another group may take this memory at once, also while a long read keeps the store from being tidied. */
-        for (unsigned i = 0; i < GIVE_BACK_STEPS; i++) {
-            store_give_back(group->store);
-        }
-    }
     if (group->is_untidy) {
         tidy_store(group);
     }

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
+#include "store/address_space.h"
 #include "store/merge.h"
 
 /* A group as its node keeps it. */
@@ -540,6 +541,17 @@ static void each_voting_first(struct groups *groups, void (*function)(struct gro
     }
 }
 
+/* Enough calls of store_give_back to keep up with what other groups add in a loop iteration. */
+#define GIVE_BACK_STEPS 4u
+
+/* Another group may take deleted memory at once, also while a long read keeps this store from being tidied. */
+static void give_back(struct group *group)
+{
+    for (unsigned i = 0; i < GIVE_BACK_STEPS && executor_applying(group_executor(group)) == 0; i++) {
+        store_give_back(group_store(group));
+    }
+}
+
 void groups_iteration_end(struct groups *groups, uint64_t busy_us)
 {
     share_renew(&groups->share, busy_us);
@@ -558,6 +570,9 @@ void groups_iteration_end(struct groups *groups, uint64_t busy_us)
     /* Frames go before the replies to clients: those take a system call each, and no other node waits for them. */
     flush_links(groups);
     each_voting_first(groups, group_work);
+    if (groups->n > 1) {
+        each_voting_first(groups, give_back);
+    }
 }
 
 static void replace_members(struct groups *groups)

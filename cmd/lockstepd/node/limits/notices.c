@@ -157,9 +157,10 @@ static bool lead(struct notice_writer *w, const struct view *views, unsigned n, 
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once, but rises only with a notice: nothing
- * else shows what the other groups have in flight. A group that has used half of it renews it before a write has to
- * wait. The least part keeps a full cache going. */
+/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once. After a leader's first one, it rises
+ * only with a notice: nothing else shows what the other groups have in flight. So that no write has to wait, it is
+ * renewed when half of the present part is left, or in an idle group a quarter. The least part keeps a full cache
+ * going. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
@@ -178,7 +179,7 @@ static uint64_t allow(struct notice_writer *w, const struct view *views, unsigne
     const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + part;
 
     w->allowance_bytes = w->allowance_bytes != 0 ? min_u64(w->allowance_bytes, bytes) : bytes;
-    w->renews |= views[i].ticket == 0 && views[i].bytes > applied && w->allowance_bytes < applied + part / 2;
+    w->renews |= views[i].ticket == 0 && w->allowance_bytes < applied + part / (views[i].bytes > applied ? 2 : 4);
     return w->allowance_bytes;
 }
 
