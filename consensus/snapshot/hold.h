@@ -32,7 +32,7 @@ enum hold_result {
     HOLD_HANDED_OVER /* this leader has begun a transfer, which needs its entries applied */
 };
 
-/* Call these when an attempt has begun, when writes have outrun it, and when it has ended in any way. */
+/* Call these just before an attempt begins, when writes have outrun it, and when it has ended in any way. */
 void snapshot_hold_begin(struct snapshot_hold *hold, struct replica *r, uint64_t now_us);
 void snapshot_hold_outrun(struct snapshot_hold *hold);
 void snapshot_hold_end(struct snapshot_hold *hold);

@@ -306,6 +306,7 @@ static void begin(struct replica *r, uint64_t now_us)
     t->log_bytes = r->compaction.bytes;
     t->start_us = now_us;
     t->slice_next_us = 0;
+    snapshot_hold_begin(&t->hold, r, now_us);
     free_disk_space(r);
     replica_space_lend(r);
     if (!snapshot_emitter_open(&t->emitter, r->config.fsm->snapshots, &cut) ||
@@ -322,7 +323,6 @@ static void begin(struct replica *r, uint64_t now_us)
     }
     snapshot_emitter_begin(&t->emitter, writer);
     t->state = TAKE_EMITTING;
-    snapshot_hold_begin(&t->hold, r, now_us);
 }
 
 static void conclude(struct replica *r, uint64_t now_us)
