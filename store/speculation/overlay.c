@@ -27,8 +27,6 @@
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
-/* An overlay with more data than this returns its memory to the system at once. */
-#define DATASET_BYTES_KEPT ((uint64_t)4 * 1024 * 1024)
 /* Strings of at least this length are copied in page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)
@@ -834,7 +832,6 @@ static void end_sharing(struct overlay *o)
 
 void overlay_end(struct overlay *o)
 {
-    const bool much = memory_bytes(o->store->memory) > DATASET_BYTES_KEPT || memory_limit(o->store->memory) != 0;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->state.shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {
@@ -858,7 +855,7 @@ void overlay_end(struct overlay *o)
     if (is_mostly_blank) { /* pages that were never touched cost nothing to unmap, but each call does */
         (void)memory_give_back(o->store->memory, 2 * o->state.copied);
     }
-    while (store_tidy(o->store) && much) {
+    while (store_tidy(o->store)) { /* the entry may need this memory, also that of keys which the overlay has deleted */
         (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_BYTES);
     }
     overlay_names_clear(o);
