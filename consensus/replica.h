@@ -231,8 +231,9 @@ struct replica_windows {
      * (entries/declined.h). `data` is NULL until the entry has been read from the log. Optional. */
     bool (*can_store)(void *ctx, uint64_t bytes, enum replica_arrival arrival);
     bool (*can_apply)(void *ctx, const void *data, size_t len, enum replica_applier applier);
-    /* False if the datasets leave no memory for buffers of so many bytes. Optional. */
-    bool (*can_buffer)(void *ctx, uint64_t bytes);
+    /* False if the datasets leave no memory for buffers of so many bytes. If the caller `can_drop` a dataset for them,
+     * the answer counts on no memory that is only planned for buffers. Optional. */
+    bool (*can_buffer)(void *ctx, uint64_t bytes, bool can_drop);
     /* False if there is no memory to go on loading a snapshot. Optional. */
     bool (*can_load)(void *ctx, bool is_start);
     void *ctx;
@@ -488,6 +489,7 @@ struct replica_snapshot_info {
 struct replica_snapshot_request {
     /* public */
     void *data;
+    bool is_urgent; /* until it is answered, snapshots ignore the configured rate */
     /* Called with the result, never from inside replica_snapshot_take. On REPLICA_OK, a durable snapshot has at least
      * everything that was applied at the time of the request. On an error nothing has changed. REPLICA_NO_SPACE, _IO
      * and _NO_MEMORY say what failed. REPLICA_BUSY means that entries changed the dataset faster than it was written,

@@ -79,11 +79,11 @@ bool replica_may_apply(struct replica *r, const void *data, size_t len)
     return false;
 }
 
-bool replica_may_buffer(const struct replica *r, uint64_t bytes)
+bool replica_may_buffer(const struct replica *r, uint64_t bytes, bool can_drop)
 {
     const struct replica_windows *w = r->config.windows;
 
-    return w == NULL || w->can_buffer == NULL || w->can_buffer(w->ctx, bytes);
+    return w == NULL || w->can_buffer == NULL || w->can_buffer(w->ctx, bytes, can_drop);
 }
 
 bool replica_may_load(void *replica)

@@ -29,8 +29,8 @@ uint64_t replica_due_bytes(const struct replica *r);
 bool replica_may_store(struct replica *r, uint64_t index, uint64_t bytes, bool is_committed);
 /* True if the next entry, which has these bytes, may be applied. `data` is NULL if it has yet to be read. */
 bool replica_may_apply(struct replica *r, const void *data, size_t len);
-/* True if there is memory for the buffers of work that can wait. */
-bool replica_may_buffer(const struct replica *r, uint64_t bytes);
+/* True if there is memory for the buffers of work that can wait (replica_windows.can_buffer). */
+bool replica_may_buffer(const struct replica *r, uint64_t bytes, bool can_drop);
 /* Implements replica_load_config.has_memory. */
 bool replica_may_load(void *replica);
 /* True if the next entry to apply was declined a moment ago. */

@@ -89,7 +89,7 @@ void replica_replay_iteration_end(struct replica *r)
     if (p->last == 0) {
         return;
     }
-    if (r->apply.index >= p->last || replica_awaits_snapshot(r) || replica_declined_index(r) != 0) {
+    if (r->apply.index >= p->last || replica_needs_snapshot(r)) {
         replica_replay_over(r);
     } else if (p->running && r->apply.index >= target(r)) {
         stop(r); /* the entries after that may not be committed */

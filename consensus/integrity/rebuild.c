@@ -75,11 +75,6 @@ void replica_rebuild_info(const struct replica *r, struct replica_info *info)
     info->rebuilds = r->rebuild.rebuilds;
 }
 
-static bool needs_snapshot(const struct replica *r)
-{
-    return replica_awaits_snapshot(r) || replica_declined_index(r) != 0;
-}
-
 /* A snapshot that replaces the dataset must have at least the index that this returns. One with the same index as an
  * existing file would have the same name. */
 static uint64_t least_index(const struct replica *r)
@@ -93,12 +88,12 @@ static uint64_t least_index(const struct replica *r)
 
 bool replica_rebuild_wants(const struct replica *r, uint64_t index)
 {
-    return needs_snapshot(r) && index >= least_index(r);
+    return replica_needs_snapshot(r) && index >= least_index(r);
 }
 
 bool replica_rebuild_is_due(const struct replica *r, uint64_t index)
 {
-    return needs_snapshot(r) && index >= r->apply.index;
+    return replica_needs_snapshot(r) && index >= r->apply.index;
 }
 
 static void ask(struct replica *r)
@@ -128,7 +123,7 @@ void replica_rebuild_advance(struct replica *r)
         b->stopped = true; /* wrong data needs no more entries; a snapshot of a later entry replaces it */
         replica_apply_stop(r);
     }
-    if (!needs_snapshot(r) || !replica_fetch_is_idle(r)) {
+    if (!replica_needs_snapshot(r) || !replica_fetch_is_idle(r)) {
         return;
     }
     const uint64_t now = replica_now_us(r);

@@ -29,6 +29,12 @@ static inline bool replica_awaits_snapshot(const struct replica *r)
     return r->rebuild.stopped || replica_is_stalled(r) || (r->install.dropped && !PLANT(PLANT_DROPPED_APPLIES));
 }
 
+/* True if this node asks its leader for a snapshot, although its log may be complete. */
+static inline bool replica_needs_snapshot(const struct replica *r)
+{
+    return replica_awaits_snapshot(r) || replica_declined_index(r) != 0;
+}
+
 static inline bool replica_may_campaign(const struct replica *r)
 {
     return !replica_quarantine_applies(r) && !replica_install_hinders_leading(r) && !replica_log_hangs(r) &&

@@ -165,7 +165,7 @@ static void step_snapshots(struct replica *r)
         end_pass(r, check->state != SNAPSHOT_CHECK_FAILED);
         return;
     }
-    if (!replica_may_buffer(r, SNAPSHOT_READER_BYTES)) {
+    if (!replica_may_buffer(r, SNAPSHOT_READER_BYTES, false)) {
         end_pass(r, false);
         return;
     }

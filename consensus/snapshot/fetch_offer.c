@@ -6,7 +6,6 @@
  * leader's log begins later. */
 #include <string.h>
 
-#include "base/number.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -37,15 +36,11 @@ static enum message_refusal check_offer(struct replica *r, const struct snapshot
 
 /* True if this file fits on the disk. `stopped` is the size of the file that was being fetched until now, and is being
  * removed. A partial file either is the beginning of this one, or is removed. A node that applies no entries has no
- * other way to drop its log, so the file may take the reserve that this frees. */
+ * other way to drop its log, so the file may take the reserve. */
 static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes, uint64_t stopped)
 {
     struct snapshot_dir *dir = r->snapshots.dir;
-    struct wal_stats log;
-
-    wal_stats(r->log.wal, &log);
-    const uint64_t freed = replica_halted_index(r) != 0 && meta->index >= r->log.stored ? log.disk_bytes : 0;
-    const uint64_t needed = file_bytes + saturating_sub(r->config.space_reserve_bytes, freed);
+    const uint64_t needed = file_bytes + (replica_needs_snapshot(r) ? 0 : r->config.space_reserve_bytes);
     const uint64_t room =
         r->env->ops->free_bytes(r->env) + wal_spare_bytes(r->log.wal) + stopped + snapshot_dir_part_bytes(dir);
 

@@ -152,12 +152,13 @@ enum install_fit replica_install_free_memory(struct replica *r, uint64_t index, 
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
     const uint64_t bytes = min_u64(file_bytes, SNAPSHOT_RECEIVER_BYTES);
+    /* Other groups may be what fills the memory. */
+    const bool can_drop = !r->install.dropped && fsm->drop != NULL && fsm->dataset_bytes(fsm->ctx) >= bytes;
 
-    if (replica_may_buffer(r, bytes)) {
+    if (replica_may_buffer(r, bytes, can_drop)) {
         return INSTALL_FITS;
     }
-    /* Other groups may be what fills the memory. */
-    if (r->install.dropped || fsm->drop == NULL || fsm->dataset_bytes(fsm->ctx) < bytes) {
+    if (!can_drop) {
         r->install.unfit_index = index;
         return INSTALL_DOES_NOT_FIT;
     }

@@ -4,11 +4,14 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 
+#include "store/address_space.h"
 #include "store/keyspace/poison.h"
 #include "store/keyspace/shortage/exhausted.h"
 
 /* Half of Linux's default for vm.max_map_count. */
 #define MAPPINGS_MAX 32768u
+
+static_assert(MAPPING_ALIGNMENT == STORE_MAPPING_SLACK_BYTES);
 
 size_t mapping_limit_bytes(void)
 {

@@ -15,6 +15,7 @@ void store_displace(struct store *store, struct store *loading)
     assert(!store->running.applying);
     keyspace_drop(store, loading != NULL ? loading->memory : NULL);
     merge_replace(store, NULL);
+    parts_fini(&store->parts);
 }
 
 void store_replace(struct store *store, struct store *loaded)

@@ -164,7 +164,7 @@ def a_follower_that_returns_to_a_nearly_full_disk_does_not_join_long_effects() -
         await_catching_up(small, leader)
 
 
-def expect_snapshot_instead_of(write: Command) -> None:
+def expect_snapshot_instead_of(write: Command, address_space_kib: int = 122000) -> None:
     """The follower misses the write, and returns under a limit that rules swapping out."""
     need_real_sizes()
     small_node = 'case " $* " in *"/node-3 "*) ulimit -d 92000; ulimit -v {};; esac; exec'
@@ -173,7 +173,7 @@ def expect_snapshot_instead_of(write: Command) -> None:
         await_catching_up(small, leader)
         small.kill()
         leader.call(*write)
-        limited(cluster, small_node.format(122000))
+        limited(cluster, small_node.format(address_space_kib))
         small.start().wait_up()
         wait_log(small, "this node can't swap it (ulimit -v")
         await_catching_up(small, leader)
@@ -189,6 +189,11 @@ def a_follower_that_can_no_longer_swap_gets_a_snapshot_instead_of_a_large_entry(
 @test
 def a_follower_that_can_no_longer_swap_gets_a_snapshot_instead_of_long_effects() -> None:
     expect_snapshot_instead_of(("EVAL", SET_GIVEN, 1, "large", 400, os.urandom(100000)))
+
+
+@test
+def a_follower_drops_its_data_if_that_leaves_no_address_space_to_fetch_a_snapshot() -> None:
+    expect_snapshot_instead_of(("EVAL", SET_GIVEN, 1, "large", 400, os.urandom(100000)), 111000)
 
 
 @test

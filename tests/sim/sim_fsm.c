@@ -261,8 +261,9 @@ static bool is_full(const struct sim_node *node)
     return node->full_at_index != 0 && info.applied >= node->full_at_index;
 }
 
-static bool can_buffer_cb(void *ctx, uint64_t bytes)
+static bool can_buffer_cb(void *ctx, uint64_t bytes, bool can_drop)
 {
+    (void)can_drop;
     (void)bytes;
     return ((const struct sim_node *)ctx)->full_at_index == 0;
 }

@@ -22,7 +22,7 @@
 #define IN_BYTES (1u << 20)
 #define OUT_BYTES (2u << 20)
 #define SPAN_BLOCKS_MAX 512u
-/* Large spans are read faster. But a smaller payload may belong to a small node, and uses only a part of each. */
+/* Large spans are read faster. But a smaller payload may belong to a small node, and gets only a part of each. */
 #define LARGE_PAYLOAD_BYTES (256u << 20)
 #define SMALL_SPAN_PART 3u
 
@@ -156,8 +156,8 @@ static void unpack_done_cb(struct env_disk_req *req, enum env_status status)
     tick(reader);
 }
 
-/* Returns how much is used of a span's buffer of `bytes`, in whole disk blocks. */
-static size_t used_of(const struct snapshot_reader *reader, size_t bytes)
+/* Returns the size of a span's buffer that has `bytes` for a large payload, in whole disk blocks. */
+static size_t span_bytes(const struct snapshot_reader *reader, size_t bytes)
 {
     const bool is_large = reader->file.trailer.end.payload_bytes >= LARGE_PAYLOAD_BYTES;
 
@@ -182,7 +182,7 @@ static void walk(struct snapshot_reader *reader, struct span *span)
             break;
         }
         size_t bytes = snapshot_block_bytes(block->stored_len);
-        if (at + bytes > span->in_len || out + block->payload_len > used_of(reader, OUT_BYTES)) {
+        if (at + bytes > span->in_len || out + block->payload_len > span_bytes(reader, OUT_BYTES)) {
             break;
         }
         at += bytes;
@@ -250,7 +250,7 @@ static void start_read(struct snapshot_reader *reader)
     uint64_t rest = reader->file.size - from;
     span->skip = (size_t)(reader->cursor.offset - from);
     span->in_offset = from;
-    span->in_len = min_u64(rest, used_of(reader, IN_BYTES));
+    span->in_len = min_u64(rest, span_bytes(reader, IN_BYTES));
     const size_t copied = copy_overlap(span, &reader->spans[(reader->read + SPANS - 1) % SPANS]);
     span->state = SPAN_READING;
     span->last = false;
@@ -342,8 +342,8 @@ static void tick(struct snapshot_reader *reader)
 static bool buffers_alloc(struct snapshot_reader *reader)
 {
     for (unsigned i = 0; i < SPANS; i++) {
-        reader->spans[i].in = snapshot_alloc(IN_BYTES);
-        reader->spans[i].out = malloc(OUT_BYTES);
+        reader->spans[i].in = snapshot_alloc(span_bytes(reader, IN_BYTES));
+        reader->spans[i].out = malloc(span_bytes(reader, OUT_BYTES));
         if (reader->spans[i].in == NULL || reader->spans[i].out == NULL) {
             return false;
         }
@@ -357,6 +357,10 @@ static void opened_cb(struct snapshot_file *file, enum snapshot_status status)
     if (reader->closing) {
         tick(reader);
         return;
+    }
+    if (status == SNAPSHOT_OK && !buffers_alloc(reader)) {
+        status = SNAPSHOT_NO_MEMORY;
+        snapshot_file_explain(file, "%s", snapshot_status_text(status));
     }
     if (status != SNAPSHOT_OK) {
         reader->finished = true;
@@ -384,7 +388,7 @@ enum snapshot_status snapshot_reader_open(struct env *env, struct snapshot_dir *
     reader->file.is_uncached = events->is_uncached;
     reader->timer = (struct env_timer){.data = reader, .cb = end_cb};
     enum snapshot_status status = SNAPSHOT_NO_MEMORY;
-    if (!buffers_alloc(reader) || env->ops->timer_init(env, &reader->timer) != ENV_OK) {
+    if (env->ops->timer_init(env, &reader->timer) != ENV_OK) {
         goto err;
     }
     status = snapshot_file_open(&reader->file, env, dir, name);

@@ -1,4 +1,5 @@
 #include "tests/sim/scenarios/corrupt.h"
+#include "tests/sim/scenarios/install_steps.h"
 
 static bool is_rebuilt(struct sim_cluster *cluster, void *node)
 {
@@ -151,6 +152,25 @@ static void rebuild_crash(struct sim_cluster *cluster)
     }
 }
 
+/* The node takes no snapshot in quarantine, so only the leader's can free its log. */
+static void rebuild_full(struct sim_cluster *cluster)
+{
+    struct sim_node *node = &cluster->nodes[(step_leader(cluster) + 1) % 3];
+    const uint64_t capacity_bytes = node->disk.capacity_bytes;
+
+    install_configure(cluster, 0);
+    install_fill(cluster, 100);
+    const uint64_t file_bytes = store_memory(cluster->nodes[step_leader(cluster)].store);
+    node->may_refuse = true;
+    if (!corrupt_node(cluster, node->position)) {
+        return;
+    }
+    node->disk.capacity_bytes = node->disk.used_bytes + file_bytes + node->config.replica.space_reserve_bytes / 2;
+    expect_rebuilt(cluster, node->position);
+    node->disk.capacity_bytes = capacity_bytes;
+    expect_equal(cluster);
+}
+
 const struct sim_scenario sim_scenarios_rebuild[] = {
     {"rebuild", "the content of a follower, then of the leader, is wrong: each node rebuilds its data automatically", 3,
      0, rebuild},
@@ -158,5 +178,6 @@ const struct sim_scenario sim_scenarios_rebuild[] = {
      rebuild_again},
     {"rebuild-promises", "entries that a node acknowledged in quarantine survive its rebuild", 3, 0, rebuild_promises},
     {"rebuild-crash", "nodes crash and leaders change while a node is rebuilt", 3, 0, rebuild_crash},
+    {"rebuild-full", "the snapshot that rebuilds a node may take the reserve of its disk", 3, 0, rebuild_full},
     {0},
 };

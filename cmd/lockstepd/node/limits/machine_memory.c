@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "base/text.h"
 #include "cmd/files/cgroup.h"
+#include "store/address_space.h"
 
 /* About what the kernel keeps for a connection, without its buffers. */
 #define SOCKET_BYTES ((uint64_t)4 * 1024)
@@ -130,6 +131,7 @@ static void read_sizes(const char *path, const char *const names[2], uint64_t by
 static uint64_t rlimits_left(const struct memory_budget *budget)
 {
     static const char *const names[] = {"VmSize:", "VmData:"};
+    static const uint64_t slack[] = {STORE_MAPPING_SLACK_BYTES, 0};
     uint64_t mapped[2] = {0, 0}, left = UINT64_MAX;
 
     if (budget->rlimits[0] != 0 || budget->rlimits[1] != 0) {
@@ -137,7 +139,7 @@ static uint64_t rlimits_left(const struct memory_budget *budget)
     }
     for (unsigned i = 0; i < 2; i++) {
         if (budget->rlimits[i] != 0 && mapped[i] != 0) {
-            left = min_u64(left, saturating_sub(budget->rlimits[i], mapped[i]));
+            left = min_u64(left, saturating_sub(budget->rlimits[i], mapped[i] + slack[i]));
         }
     }
     return left;
@@ -176,7 +178,7 @@ uint64_t machine_memory_left(const struct memory_budget *budget, uint64_t used_b
     char path[CGROUP_PATH_BYTES];
 
     if (budget->counts_mappings) {
-        return saturating_sub(budget->bytes, used_bytes);
+        return min_u64(saturating_sub(budget->bytes, used_bytes), rlimits_left(budget));
     }
     (void)snprintf(path, sizeof path, "%.256s/proc/meminfo", root);
     read_sizes(path, names, system);

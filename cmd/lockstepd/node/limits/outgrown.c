@@ -125,12 +125,12 @@ bool outgrown_may_grow(void *ctx)
     return m->buffers.now_ms >= o->waits_since_ms + WAIT_MS;
 }
 
-bool outgrown_can_buffer(void *ctx, uint64_t bytes)
+bool outgrown_can_buffer(void *ctx, uint64_t bytes, bool can_drop)
 {
     struct node_memory *m = ctx;
 
     bytes = m->budget.counts_mappings ? SNAPSHOT_RECEIVER_BYTES : bytes; /* buffers count even if they stay empty */
-    return data_bytes(m) <= voter_bytes(m) || !is_killed_within(m, LAST_MARGIN_BYTES + bytes);
+    return (!can_drop && data_bytes(m) <= voter_bytes(m)) || !is_killed_within(m, LAST_MARGIN_BYTES + bytes);
 }
 
 /* A learner installs a snapshot if it can then go on, or if a voter of its size could hold the data. At a start, the

@@ -29,7 +29,7 @@ bool outgrown_can_apply(struct node_memory *memory, uint64_t entry_bytes, bool i
  * that it has yet to free, to its snapshot, or to keys whose deletion this node has not applied yet. */
 bool outgrown_may_grow(void *memory);
 /* These two implement the members of replica_windows. */
-bool outgrown_can_buffer(void *memory, uint64_t bytes);
+bool outgrown_can_buffer(void *memory, uint64_t bytes, bool can_drop);
 bool outgrown_can_load(void *memory, bool is_start);
 /* Updates `is_outgrown`. Call it every second. */
 void outgrown_tick(struct node_memory *memory);
