@@ -8,6 +8,9 @@
 /* Returns the size of the data that must be in a replica's memory, as all replicas count it: store_charged_memory and
  * the second trees of large collections, without the spillable bytes if `is_tiered`. May be called at any time. */
 uint64_t store_resident_memory(const struct store *store, bool is_tiered);
+/* Returns the most memory that the dataset has needed since the last call, with the working memory of large entries,
+ * and without what this replica can spill. */
+uint64_t store_take_peak(struct store *store);
 
 /* What writes add to store_charged_memory, and to store_resident_memory. */
 struct store_added {

@@ -18,6 +18,14 @@ void snapshot_requests_remove(struct replica_snapshot_request **list, const stru
     }
 }
 
+bool snapshot_requests_are_urgent(const struct replica_snapshot_request *list)
+{
+    while (list != NULL && !list->is_urgent) {
+        list = list->next;
+    }
+    return list != NULL;
+}
+
 void snapshot_requests_answer(struct replica_snapshot_request **list, enum replica_status status,
                               const struct replica_snapshot_info *info)
 {

@@ -8,6 +8,8 @@
 void snapshot_requests_append(struct replica_snapshot_request **list, struct replica_snapshot_request *requests);
 /* Remove a request, if it is in the list. */
 void snapshot_requests_remove(struct replica_snapshot_request **list, const struct replica_snapshot_request *request);
+/* True if any request of the list is. */
+bool snapshot_requests_are_urgent(const struct replica_snapshot_request *list);
 /* Answer all, and empty the list first: a callback may add to it. */
 void snapshot_requests_answer(struct replica_snapshot_request **list, enum replica_status status,
                               const struct replica_snapshot_info *info);

@@ -197,7 +197,8 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     if (t->state != TAKE_EMITTING || snapshot_emitter_is_full(&t->emitter)) {
         return; /* the writer calls back when it accepts more */
     }
-    const uint64_t rate = t->hold.outruns > 0 ? 0 : r->config.snapshots.rate;
+    const bool is_urgent = snapshot_requests_are_urgent(t->requests) || snapshot_requests_are_urgent(t->waiting);
+    const uint64_t rate = t->hold.outruns > 0 || is_urgent ? 0 : r->config.snapshots.rate;
     t->slice_next_us = now_us + (t->waits ? WAIT_US : rate > 0 ? (t->emitter.bytes - before) * 1000000 / rate : 0);
     r->env->ops->timer_set(r->env, &t->timer, t->slice_next_us);
 }

@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "store/address_space.h"
+#include "store/growth.h"
 #include "store/reply_discard.h"
 #include "store/tier/lookup.h"
 
@@ -45,11 +46,25 @@ static void show(struct store *store, const struct dataset_totals *figures)
     store->others = figures->others;
 }
 
+static uint64_t peak_with(const struct store *store, uint64_t bytes)
+{
+    return max_u64(store->local.peak_bytes, store_resident_memory(store, store->local.tier != NULL) + bytes);
+}
+
+uint64_t store_take_peak(struct store *store)
+{
+    const uint64_t peak = peak_with(store, 0);
+
+    store->local.peak_bytes = 0;
+    return peak;
+}
+
 /* Pause in the middle of an entry. Its effects must stay invisible, so the store shows its earlier totals meanwhile. */
 static bool ask_in_entry(struct store *store)
 {
     const struct dataset_totals now = pause_totals(store);
     show(store, &store->running.before);
+    store->local.peak_bytes = peak_with(store, store_expected_bytes(store));
     const bool goes_on = store->local.pause.ask(store->local.pause.ctx);
     show(store, &now);
     return goes_on && (store->running.read_sink == NULL || store->running.read_sink->ops != &reply_discard_ops);

@@ -79,6 +79,7 @@ struct store_local {
     struct store_pause pause;
     uint64_t work;         /* work since the last call of pause.ask */
     uint64_t earlier_work; /* work of all commands, up to the last store_pause.ask */
+    uint64_t peak_bytes;   /* see store_take_peak */
     uint64_t applied_work; /* work of all entries, up to the last store_pause.ask */
     /* Indexes: see store/search/catalog.h */
     struct search_catalog *search;                                   /* NULL if there are no indexes */

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from cgroups import memory_cgroups
-from cluster import Cluster, Node, RespError, wait_for
+from cluster import PATIENCE, Cluster, Node, RespError, wait_for
 from harness import expect, expect_equal, test
 from merge import REGIONS, Merged
 from shards import ShardedCluster, key_in_slots
@@ -137,6 +137,34 @@ def a_large_write_does_not_wait_for_good_for_a_region_that_is_down() -> None:
 
 
 @test
+def a_group_whose_log_stalls_during_its_turn_does_not_stop_the_others() -> None:
+    def pause(node: Node, region: str, ms: int) -> None:
+        node.call("LOCKSTEP", "SNAPSHOT", "MARK", ms, "GROUP", region)  # it proposes nothing for so long
+
+    def write(node: Node, key: str, times: int = 1) -> list[Any]:
+        with node.client(TIMEOUT_S) as client:
+            return [client.pipeline([("SETRANGE", key, 85 * MIB, "x"), ("DEL", key)]) for _ in range(times)]
+
+    def is_done_while_eu_stalls(future: concurrent.futures.Future[Any]) -> bool:
+        pause(eu, "eu", 3000)
+        return future.done()
+
+    with concurrent.futures.ThreadPoolExecutor(2) as pool, three_regions() as cluster:
+        eu, us, asia = cluster.nodes
+        wait_applied(cluster)
+        before = eu.group("eu")["applied"]
+        pause(asia, "asia", 3000)
+        stalled = pool.submit(write, eu, "eu:large")
+        wait_for(lambda: eu.group("eu")["applied"] > before, what="the notice of eu")
+        other = pool.submit(write, us, "us:large", 8)  # too many to wait for eu each time
+        wait_for(lambda: is_done_while_eu_stalls(other), 2 * PATIENCE, what="the writes of us")
+        expect_equal(other.result(), [[85 * MIB + 1, 1]] * 8, "the replies in us")
+        expect(not stalled.done(), "eu has not stalled")
+        pause(eu, "eu", 0)
+        expect_equal(stalled.result(), [[85 * MIB + 1, 1]], "the replies in eu")
+
+
+@test
 def a_write_that_arrives_before_the_deletion_that_made_room_for_it_waits() -> None:
     with three_regions() as cluster:
         eu, us, asia = cluster.nodes
@@ -159,6 +187,17 @@ def without_overcommit_no_group_takes_more_than_an_equal_part() -> None:
         for size, n_taken in ((LARGE, 0), (30 * MIB, 3)):
             replies = at_once(cluster, lambda prefix, size=size: [("SETRANGE", prefix + "large", size, "x")])
             expect_equal(list(replies.values()).count([size + 1]), n_taken, f"the writes that were taken of {replies}")
+
+
+@test
+def without_overcommit_both_sides_of_a_partition_together_stay_within_the_memory() -> None:
+    with three_regions(["--maxmemory-overcommit", "no"]) as cluster:
+        cluster.cut("us")
+        for size in (30 * MIB, 4 * MIB):
+            replies = at_once(cluster, lambda prefix, size=size: [("SETRANGE", f"{prefix}{size}:{n}", size, "x") for n in range(9)])
+            expect(all(size + 1 in of_region for of_region in replies.values()), "the replies are %r", replies)
+        cluster.heal()
+        wait_applied(cluster)
 
 
 @test

@@ -177,7 +177,7 @@ void finder_check_overbooking(struct finder *f)
     explain(w,
             "maxmemory limits each of the %u groups to %" PRIu64 " MiB, and only %" PRIu64
             " MiB for each are safe. If they fill up, little memory is left for clients, and while regions are cut off "
-            "from each other, they can take more data than fits.",
+            "from each other, they can take more data than fits, which can stop nodes.",
             facts->n_groups, facts->maxmemory >> 20, facts->group_bytes_safe >> 20);
     step(w, "Let the groups share the memory. Each can still grow towards maxmemory while the others leave it free.",
          NULL, "lockstep cli %s CONFIG SET maxmemory-overcommit no", f->addresses);

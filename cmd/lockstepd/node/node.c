@@ -29,7 +29,8 @@
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/memory.h"
-#include "cmd/lockstepd/node/limits/notices.h"
+#include "cmd/lockstepd/node/limits/growth_notices.h"
+#include "cmd/lockstepd/node/limits/restart_peaks.h"
 #include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
@@ -66,7 +67,8 @@ struct node {
     struct member told;     /* the address that the log has last warned about */
     char region[CONFIG_REGION_MAX + 1];
     struct node_memory memory;
-    struct notices notices;
+    struct growth_notices notices;
+    struct restart_peaks peaks;
     uint64_t start_ms;
     uint64_t delay_until_ms; /* 0: the loop has not run yet */
     bool accepts_clients;
@@ -250,7 +252,8 @@ static void iteration_end_cb(uv_prepare_t *handle)
         note_latency(node, takes_snapshot ? LATENCY_SNAPSHOT : LATENCY_TURN, node->watch.figures.last);
     }
     node_memory_iteration_end(&node->memory);
-    notices_advance(&node->notices, node, &node->memory);
+    growth_notices_advance(&node->notices, node, &node->memory);
+    restart_peaks_advance(&node->peaks, node, node->memory.start_free_bytes);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }

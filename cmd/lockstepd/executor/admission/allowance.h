@@ -1,6 +1,6 @@
 /* Inside the executor: holds back a write that would take the dataset past its *allowance*, the size that the node's
  * other groups expect it to have at most. Such a write is not refused. It waits until the node has told the other
- * groups, and has raised the allowance (node/limits/notices.h). Smaller writes pass it meanwhile. */
+ * groups, and has raised the allowance (node/limits/growth_notices.h). Smaller writes pass it meanwhile. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ALLOWANCE_H
 

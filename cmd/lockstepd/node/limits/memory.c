@@ -25,6 +25,8 @@
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
+/* A fuller node counts as having this part of its memory free at a start, or it would take snapshots all the time. */
+#define START_FREE_PART 16u
 /* The stacks at the start differ by less than this from one start or node to another. */
 #define START_VARIES_BYTES ((uint64_t)1024 * 1024)
 
@@ -125,6 +127,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     m->account = (struct account){
         .measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m, .fatal_bytes = m->budget.bytes};
     tick_account(m, 0);
+    m->start_free_bytes = m->budget.bytes;
     c->account = &m->account;
     c->windows = &m->windows;
     find_own_bound(m);
@@ -656,6 +659,8 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     }
     tick_account(m, work_bytes(m));
     limit_traffic(m);
+    m->start_free_bytes =
+        max_u64(saturating_sub(m->account.fatal_bytes, m->idle_bytes + used_bytes), m->budget.bytes / START_FREE_PART);
     node_memory_enforce(m);
     if (node_server(m->node) != NULL && client_limits_stats(m).memory > node_config(m->node)->maxmemory_clients_most) {
         server_check_memory(node_server(m->node)); /* an entry may need the memory of clients that keep still */

@@ -23,6 +23,7 @@ struct node_memory {
     struct tiering tiering;
     struct node_buffers buffers;
     struct overcommit overcommit;
+    uint64_t start_free_bytes; /* what the datasets would leave free if they were loaded anew */
     /* private */
     struct node *node;
     struct replica_windows windows;

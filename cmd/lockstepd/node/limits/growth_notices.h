@@ -12,9 +12,10 @@
  *    allowance. The write is then admitted or refused by the limit, which now reflects the other groups' writes.
  * 4. The leader withdraws the notice. Whoever applies the withdrawal has applied the write.
  *
- * No leader waits for a group that is silent, so that a partition refuses no write. Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_NOTICES_H
-#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_NOTICES_H
+ * No leader waits for a group that is silent, so that a partition refuses no write, nor for more than 30 s. Loop thread
+ * only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_GROWTH_NOTICES_H
+#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_GROWTH_NOTICES_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -25,7 +26,7 @@ struct node;
 struct node_memory;
 
 /* The node embeds this struct. Starts as zeros. */
-struct notices {
+struct growth_notices {
     /* private */
     struct notice_writer {
         uint64_t allowance_bytes; /* 0: it begins anew */
@@ -36,10 +37,11 @@ struct notices {
         bool renews;     /* the group needs a notice, although no write waits yet */
         bool is_pending; /* a command has not ended yet */
     } groups[CONFIG_GROUPS_MAX];
+    uint64_t overdue_indexes[CONFIG_GROUPS_MAX]; /* what was applied of each group when a notice last gave up on it */
 };
 
 /* Sets the groups' allowances, and takes the next steps in those that this node leads. Call it after the limits are
  * set, and before the groups propose. */
-void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory);
+void growth_notices_advance(struct growth_notices *notices, struct node *node, struct node_memory *memory);
 
 #endif

@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/limits/notices.h"
+#include "cmd/lockstepd/node/limits/growth_notices.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,8 +17,9 @@
 #define SEEN_PREFIX "growth-seen-of-"
 /* A group is silent if this node has applied nothing new of it for so long, not even a heartbeat. */
 #define SILENCE_US 3000000u
-/* An acknowledgement waits for its group's scripts. One that takes longer is from a leader that lacks the notice. */
-#define ACKNOWLEDGEMENT_US 30000000u
+/* A notice waits for the other groups' scripts. A group that holds it up for longer lacks the notice, or its log has
+ * stalled. It then counts as silent until this node applies another of its entries. */
+#define TURN_US 30000000u
 #define RETRY_US 100000u
 
 /* What this node knows of a group. */
@@ -31,15 +32,25 @@ struct view {
     bool is_silent;
 };
 
-static struct view view_of(struct group *group)
+static bool is_silent(struct group *group, uint64_t overdue_index)
 {
-    struct view v = {.group = group, .bytes = executor_expected_bytes(group_executor(group))};
+    struct replica *replica = group_replica(group);
+
+    if (group_is_retired(group) || (overdue_index != 0 && overdue_index == replica_applied(replica))) {
+        return true;
+    }
+    return group_now_us(group) > replica_fresh_us(replica) + SILENCE_US &&
+           !executor_store_is_busy(group_executor(group));
+}
+
+static struct view view_of(struct group *group, uint64_t overdue_index)
+{
+    struct view v = {.group = group,
+                     .bytes = executor_expected_bytes(group_executor(group)),
+                     .is_silent = is_silent(group, overdue_index)};
     struct store_setting setting;
     uint64_t size = 0;
 
-    v.is_silent =
-        group_is_retired(group) || (group_now_us(group) > replica_fresh_us(group_replica(group)) + SILENCE_US &&
-                                    !executor_store_is_busy(group_executor(group)));
     if (store_setting_number(group_store(group), TICKET_SETTING, &v.ticket) && v.ticket != 0 &&
         store_setting_number(group_store(group), SIZE_SETTING, &size) &&
         store_setting_find(group_store(group), SIZE_SETTING, &setting)) {
@@ -105,54 +116,87 @@ static void store(struct notice_writer *w, struct group *group, struct number fi
     }
 }
 
-/* True if the notice of group `i` is acknowledged, and has the lowest ticket. */
-static bool is_first(const struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
+/* True if the notice of group `i` has to wait for group `j`: for its acknowledgement, or for its older notice. */
+static bool waits_for(const struct view *views, unsigned i, unsigned j)
 {
-    const bool is_overdue = group_now_us(views[i].group) > w->posted_us + ACKNOWLEDGEMENT_US;
+    const struct view *own = &views[i], *other = &views[j];
+    const bool is_older = other->ticket < own->ticket || (other->ticket == own->ticket && j < i);
 
+    return j != i && !other->is_silent && (!has_acknowledged(other, own) || (has_notice(other) && is_older));
+}
+
+/* True if the notice of group `i` waits for no group any longer. */
+static bool has_turn(struct growth_notices *notices, const struct view *views, unsigned n, unsigned i)
+{
+    struct notice_writer *w = &notices->groups[i];
+    const uint64_t now_us = group_now_us(views[i].group);
+
+    w->posted_us = w->posted_us != 0 ? w->posted_us : now_us;
     for (unsigned j = 0; j < n; j++) {
-        const struct view *other = &views[j];
-        const bool is_older = other->ticket < views[i].ticket || (other->ticket == views[i].ticket && j < i);
-        if (j != i && !other->is_silent &&
-            ((has_notice(other) && is_older) || !(is_overdue || has_acknowledged(other, &views[i])))) {
+        if (!waits_for(views, i, j)) {
+            continue;
+        }
+        if (now_us < w->posted_us + TURN_US) {
             return false;
         }
+        notices->overdue_indexes[j] = replica_applied(group_replica(views[j].group));
     }
     return true;
 }
 
-/* Takes the next step as the leader of group `i`. A notice of an earlier leader is replaced or withdrawn. Returns
- * true if the group's turn has come. */
-static bool lead(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
+/* Acknowledges another group's notice in the log of group `i`. Returns false if all are acknowledged already. */
+static bool acknowledge_next(struct notice_writer *w, const struct view *views, unsigned n, unsigned i)
 {
-    const struct view *own = &views[i];
-    const uint64_t wanted = max_u64(executor_wanted_bytes(group_executor(own->group)), w->renews ? own->bytes + 1 : 0);
-    const uint64_t term = replica_term(group_replica(own->group));
-    uint64_t last_ticket = 0;
     char name[STORE_SETTING_NAME_MAX];
 
     for (unsigned j = 0; j < n; j++) {
-        if (j != i && has_notice(&views[j]) && !has_acknowledged(own, &views[j])) {
+        if (j != i && has_notice(&views[j]) && !has_acknowledged(&views[i], &views[j])) {
             name_acknowledgement(name, &views[j]);
-            store(w, own->group, (struct number){name, views[j].revision}, (struct number){0});
-            return false;
+            store(w, views[i].group, (struct number){name, views[j].revision}, (struct number){0});
+            return true;
         }
-        last_ticket = max_u64(last_ticket, views[j].ticket);
-    }
-    const bool is_posted = own->ticket != 0 && w->term == term;
-    const bool is_too_small = w->is_granted && wanted > w->allowance_bytes;
-    if (wanted != 0 ? !is_posted || is_too_small : own->ticket != 0) {
-        w->is_granted = false;
-        w->term = wanted != 0 ? term : 0;
-        w->posted_us = 0;
-        store(w, own->group, (struct number){TICKET_SETTING, wanted != 0 ? last_ticket + 1 : 0},
-              (struct number){SIZE_SETTING, wanted});
-    } else if (is_posted && !w->is_granted) {
-        w->posted_us = w->posted_us != 0 ? w->posted_us : group_now_us(own->group);
-        w->is_granted = is_first(w, views, n, i);
-        return w->is_granted;
     }
     return false;
+}
+
+/* Posts a notice that group `i` will have `bytes`, in place of any earlier one. With 0, it only withdraws that. */
+static void post(struct notice_writer *w, const struct view *views, unsigned n, unsigned i, uint64_t bytes)
+{
+    uint64_t ticket = 0;
+
+    for (unsigned j = 0; j < n && bytes != 0; j++) {
+        ticket = max_u64(ticket, views[j].ticket + 1);
+    }
+    w->is_granted = false;
+    w->term = bytes != 0 ? replica_term(group_replica(views[i].group)) : 0;
+    w->posted_us = 0;
+    store(w, views[i].group, (struct number){TICKET_SETTING, ticket}, (struct number){SIZE_SETTING, bytes});
+}
+
+/* Takes the next step as the leader of group `i`. A notice of an earlier leader is replaced or withdrawn. Returns
+ * true if the group's turn has come. */
+static bool lead(struct growth_notices *notices, const struct view *views, unsigned n, unsigned i)
+{
+    struct notice_writer *w = &notices->groups[i];
+    const struct view *own = &views[i];
+
+    if (acknowledge_next(w, views, n, i)) {
+        return false;
+    }
+    const uint64_t wanted = max_u64(executor_wanted_bytes(group_executor(own->group)), w->renews ? own->bytes + 1 : 0);
+    const bool is_posted = own->ticket != 0 && w->term == replica_term(group_replica(own->group));
+    const bool needs_notice = wanted != 0 && (!is_posted || (w->is_granted && wanted > w->allowance_bytes));
+    const bool needs_withdrawal = wanted == 0 && own->ticket != 0;
+
+    if (needs_notice || needs_withdrawal) {
+        post(w, views, n, i, wanted);
+        return false;
+    }
+    if (!is_posted || w->is_granted) {
+        return false;
+    }
+    w->is_granted = has_turn(notices, views, n, i);
+    return w->is_granted;
 }
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
@@ -177,13 +221,16 @@ static uint64_t allow(struct notice_writer *w, const struct view *views, unsigne
     }
     const uint64_t part = max_u64(saturating_sub(overcommit->resident_max, taken), 2 * overcommit->grace_bytes) / n;
     const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + part;
+    const bool is_idle = views[i].bytes <= applied;
 
     w->allowance_bytes = w->allowance_bytes != 0 ? min_u64(w->allowance_bytes, bytes) : bytes;
-    w->renews |= views[i].ticket == 0 && w->allowance_bytes < applied + part / (views[i].bytes > applied ? 2 : 4);
+    if (views[i].ticket == 0 && w->allowance_bytes < applied + part / (is_idle ? 4 : 2)) {
+        w->renews = true;
+    }
     return w->allowance_bytes;
 }
 
-void notices_advance(struct notices *notices, struct node *node, struct node_memory *memory)
+void growth_notices_advance(struct growth_notices *notices, struct node *node, struct node_memory *memory)
 {
     const unsigned n = node_groups(node);
     struct view views[CONFIG_GROUPS_MAX];
@@ -192,7 +239,7 @@ void notices_advance(struct notices *notices, struct node *node, struct node_mem
         return;
     }
     for (unsigned i = 0; i < n; i++) {
-        views[i] = view_of(node_group(node, i));
+        views[i] = view_of(node_group(node, i), notices->overdue_indexes[i]);
     }
     for (unsigned i = 0; i < n; i++) {
         struct notice_writer *w = &notices->groups[i];
@@ -201,7 +248,7 @@ void notices_advance(struct notices *notices, struct node *node, struct node_mem
             *w = (struct notice_writer){.is_pending = w->is_pending};
             continue;
         }
-        if (!w->is_pending && group_now_us(group) >= w->retry_us && lead(w, views, n, i)) {
+        if (!w->is_pending && group_now_us(group) >= w->retry_us && lead(notices, views, n, i)) {
             w->allowance_bytes = 0;
             w->renews = false;
             node_memory_renew(memory); /* the last measurement may include the write's own speculation */

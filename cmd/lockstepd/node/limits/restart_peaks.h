@@ -1,0 +1,32 @@
+/* At a start, each group loads its snapshot and replays its log at its own pace. So the groups may then all be at their
+ * peaks since their last snapshots together, although they never were before. Suppose that one group deletes half of
+ * the node's data, and another fills that memory: a start would need both halves twice.
+ *
+ * This module has a group take a snapshot well before the peaks would exceed the node's memory. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
+#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cmd/lockstepd/config/config.h"
+#include "consensus/replica.h"
+
+struct node;
+
+/* The node embeds this struct, which must outlive its groups. Starts as zeros. */
+struct restart_peaks {
+    /* private */
+    struct restart_peak {
+        uint64_t bytes;      /* the peak since the last snapshot that this module has requested */
+        uint64_t next_bytes; /* the peak since the pending request */
+        uint64_t retry_us;   /* no request is made before this time */
+        bool is_pending;
+        struct replica_snapshot_request request;
+    } groups[CONFIG_GROUPS_MAX];
+};
+
+/* Call it in each loop iteration. `free_bytes` is the memory that the present datasets would leave at a start. */
+void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, uint64_t free_bytes);
+
+#endif

@@ -1,0 +1,107 @@
+"""Data that has been deleted again still takes memory: in the measurement of its write, and at a start, when each group
+goes through its own peak. The limits are real, so the system ends a node that passes its own."""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from cgroups import memory_cgroups
+from cluster import Cluster, Node, RespError, wait_for
+from harness import expect_equal, test
+from test_backup import addr, run
+from test_memory import MIB
+from test_memory_account import TIMEOUT_S, account, limited
+from test_memory_outgrown import need_killing_limits
+from test_memory_overcommit import OVERCOMMIT
+
+VALUE_BYTES = 60000
+
+
+@contextlib.contextmanager
+def two_groups(flags: Sequence[str] = ()) -> Iterator[Node]:
+    """One node, whose groups `a` and `b` have prefixes of these names, beside its first group."""
+    need_killing_limits()
+    cluster = Cluster(1, regions=["eu"], flags=list(flags))
+    with memory_cgroups([256]) as wrapper, limited(cluster, wrapper):
+        for group in "ab":
+            run("group", "add", group, "eu", "--addr", addr(cluster))
+            run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+        yield cluster.nodes[0]
+
+
+def fill(node: Node, group: str, mib: int) -> list[str]:
+    """Adds so much data to the group. Returns the keys."""
+    keys: list[str] = []
+
+    def is_filled() -> bool:
+        more = [f"{group}:{len(keys) + i}" for i in range(30)]
+        replies = client.pipeline([("SETRANGE", key, VALUE_BYTES, "x") for key in more])
+        keys.extend(key for key, reply in zip(more, replies, strict=True) if not isinstance(reply, RespError))
+        return len(keys) * VALUE_BYTES >= mib * MIB
+
+    with node.client(TIMEOUT_S) as client:
+        wait_for(is_filled, interval=0, what=f"{mib} MiB in group {group}")
+    return keys
+
+
+def newest_snapshot(node: Node, group: str) -> int:
+    return max((index for index, *_ in node.call("LOCKSTEP", "SNAPSHOT", "LIST", "GROUP", group)), default=0)
+
+
+def expect_restart(node: Node, peak_index: int) -> None:
+    """The snapshot of group `a` at that index leads through its peak, and `b` has grown since."""
+    node.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "b")
+    wait_for(lambda: newest_snapshot(node, "a") > peak_index, what="a snapshot after the peak")
+    n_keys = node.call("DBSIZE")
+    node.kill()
+    node.start()
+    wait_for(lambda: node.once("DBSIZE") == n_keys, what="all keys", check=node.check_alive)
+
+
+@test
+def a_node_starts_again_after_one_group_has_taken_the_memory_that_another_freed() -> None:
+    with two_groups([*OVERCOMMIT, "--snapshot-rate", "0"]) as node:
+        keys = fill(node, "a", 200)
+        peak_index, *_ = node.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "a")
+        node.call("DEL", *keys[len(keys) // 3:])
+        fill(node, "b", 130)
+        expect_restart(node, peak_index)
+
+
+@test
+def a_node_starts_again_after_one_group_has_taken_the_memory_that_a_transaction_of_another_needed() -> None:
+    with two_groups([*OVERCOMMIT, "--snapshot-rate", "0"]) as node, node.client(TIMEOUT_S) as client:
+        before = newest_snapshot(node, "a")
+        replies = client.pipeline([("MULTI",), ("SETRANGE", "a:large", 150 * MIB, "x"), ("DEL", "a:large"), ("EXEC",)])
+        expect_equal(replies[-1], [150 * MIB + 1, 1], "the transaction's reply")
+        fill(node, "b", 150)
+        expect_restart(node, before)
+
+
+@test
+def a_measured_transaction_gets_the_memory_of_the_keys_that_its_measurement_has_deleted() -> None:
+    need_killing_limits()
+    with memory_cgroups([256]) as wrapper, limited(Cluster(1), wrapper) as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        size = int(cluster.nodes[0].info("memory")["maxmemory"]) - MIB
+        replies = client.pipeline([("MULTI",), ("SETRANGE", "large", size, "x"), ("DEL", "large"), ("EXEC",)])
+        expect_equal(replies[-1], [size + 1, 1], "the transaction's reply")
+
+
+@test
+def the_snapshot_after_a_peak_ignores_the_rate() -> None:
+    with two_groups([*OVERCOMMIT, "--snapshot-rate", "1kb"]) as node:
+        before = newest_snapshot(node, "a")
+        keys = fill(node, "a", 200)
+        node.call("DEL", *keys[len(keys) // 3:])
+        wait_for(lambda: newest_snapshot(node, "a") > before, what="a snapshot after the peak")
+
+
+@test
+def small_peaks_cause_no_snapshot() -> None:
+    with two_groups() as node:
+        before = newest_snapshot(node, "a")
+        fill(node, "b", 60)
+        for _ in range(3):
+            keys = fill(node, "a", 12)
+            node.call("DEL", *keys)
+            wait_for(lambda: account(node, "data") < 70 * MIB, what="free memory")
+        expect_equal(newest_snapshot(node, "a"), before, "the newest snapshot")
