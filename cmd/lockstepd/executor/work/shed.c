@@ -44,12 +44,13 @@ bool shed_check(struct executor *ex, uint64_t now_us)
     if (!writes && shed->claim.due_us != 0) {
         store_give_back(ex->config.store); /* a busy store never releases unused memory by itself */
     }
-    /* The claim includes what a write adds to the dataset, which is no reason to drop a short reply. */
+    /* The claim includes what a write adds to the dataset, which is no reason to drop a reply that fits. */
     if (writes && (shed->sink == NULL || reply_bytes(shed->sink) < ACCOUNT_LARGE_BYTES)) {
         account_claim_end(ex->config.account, &shed->claim);
         return false;
     }
     if (account_claim_check(ex->config.account, &shed->claim, now_us) ||
+        (writes && account_grants(ex->config.account, reply_bytes(shed->sink), 0)) ||
         (shed->sink != NULL && !take_back(shed->sink))) {
         return false;
     }
