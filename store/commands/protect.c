@@ -58,6 +58,11 @@ void call_execute(struct store_call *call)
         return;
     }
     const struct store_call *outer = call->store->running.call;
+    /* The commands of a prepared batch run inside its last step, which holds no key. */
+    const bool is_outermost = outer == NULL || outer->command->id == COMMAND_ID_BATCH;
+    if (call->store->local.headroom.host.bytes != NULL && (flags & COMMAND_WRITE) != 0 && is_outermost) {
+        headroom_before_write(call);
+    }
     call->store->running.call = call;
     if (call->store->merge != NULL && (flags & COMMAND_WRITE) != 0) {
         merge_execute(call);
@@ -65,8 +70,7 @@ void call_execute(struct store_call *call)
         call->command->exec(call);
     }
     call->store->running.call = outer;
-    /* The commands of a prepared batch run inside its last step, which holds no key. */
-    if (call->store->local.tier != NULL && (outer == NULL || outer->command->id == COMMAND_ID_BATCH)) {
+    if (call->store->local.tier != NULL && is_outermost) {
         tier_command_ended(call->store);
     }
 }

@@ -95,7 +95,7 @@ struct memory {
     size_t n_free_pages, n_pages;
     unsigned n_warm_pages;
     bool keeps_region; /* set by memory_keep_region */
-    size_t large_bytes, visited_bytes;
+    size_t large_bytes, visited_bytes, churn_bytes;
     size_t limit_bytes, grain_bytes; /* the address space limit and the grain (mapping.h) */
 };
 
@@ -275,6 +275,7 @@ static struct page *page_take(struct memory *memory, unsigned class)
     assert(!page->listed);
     page->mark = page_begin(page);
     memory->classes[class].pages++;
+    memory->churn_bytes += PAGE_BYTES;
     page->free = 0;
     page->class = (uint16_t) class;
     POISON(page_address(page) + page->mark, PAGE_BYTES - page->mark);
@@ -544,6 +545,11 @@ size_t memory_visited(const struct memory *memory)
     return memory->visited_bytes;
 }
 
+size_t memory_churn(const struct memory *memory)
+{
+    return memory->churn_bytes;
+}
+
 size_t memory_fragmented(const struct memory *memory)
 {
     size_t pages = 0;
@@ -588,6 +594,7 @@ void *memory_grow(struct memory *memory, void *block, size_t size)
     const size_t bytes = memory_usable(size) + sizeof(struct mapping);
     if (bytes > large->bytes) {
         memory->large_bytes += bytes - large->bytes;
+        memory->churn_bytes += bytes - large->bytes;
         list_remove(&large->link);
         large = mapping_grow(large, bytes);
         list_add(&memory->large, &large->link);
@@ -622,11 +629,13 @@ void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size)
     if (size <= MEMORY_SMALL_MAX) {
         return small_alloc(memory, class_of_kind(kind, size));
     }
+    memory->churn_bytes += size;
     return size <= SPAN_BLOCK_MAX ? medium_alloc(memory, size) : large_alloc(memory, size);
 }
 
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size)
 {
+    memory->churn_bytes += size;
     if (size <= MEMORY_SMALL_MAX) {
         small_release(memory, block, class_of_kind(kind, size));
     } else if (size <= SPAN_BLOCK_MAX) {

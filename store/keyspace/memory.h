@@ -68,6 +68,8 @@ unsigned memory_defrag_block(struct memory *memory, enum memory_kind kind, struc
                              void *ctx);
 /* Returns the total bytes of all blocks that were ever passed to memory_defrag_block. */
 size_t memory_visited(const struct memory *memory);
+/* Returns the total bytes that were ever allocated or released. Of small blocks, only new pages count as allocated. */
+size_t memory_churn(const struct memory *memory);
 /* Returns the bytes of the pages and spans that a full defragmentation would free. Takes about a microsecond. */
 size_t memory_fragmented(const struct memory *memory);
 /* Returns the bytes of live blocks, by memory_usable. Takes about a microsecond. */

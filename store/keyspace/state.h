@@ -11,6 +11,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/memory.h"
 #include "store/keyspace/shortage/compaction.h"
+#include "store/keyspace/shortage/headroom.h"
 #include "store/keyspace/shortage/uses.h"
 #include "store/keyspace/watch/removals.h"
 #include "store/keyspace/settings.h"
@@ -55,6 +56,7 @@ struct store_local {
     /* Memory and snapshots */
     uint64_t discards; /* times that all nodes were freed with the allocator */
     struct compaction compaction;
+    struct headroom headroom;
     struct tier *tier;         /* store/tier/state.h; NULL: all values stay in memory */
     struct snapshot_view *cut; /* the running snapshot's view; NULL if there is none */
     /* Eviction */

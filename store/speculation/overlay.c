@@ -27,6 +27,9 @@
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
+/* An overlay that has allocated and released more than this returns its memory to the system at once. The entry may
+ * need it, also that of the keys which the overlay has deleted. */
+#define CHURN_BYTES_KEPT ((uint64_t)6 * 1024 * 1024)
 /* Strings of at least this length are copied in page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)
@@ -832,6 +835,8 @@ static void end_sharing(struct overlay *o)
 
 void overlay_end(struct overlay *o)
 {
+    const bool much =
+        memory_churn(o->store->memory) - o->ended_churn > CHURN_BYTES_KEPT || memory_limit(o->store->memory) != 0;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->state.shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {
@@ -855,10 +860,11 @@ void overlay_end(struct overlay *o)
     if (is_mostly_blank) { /* pages that were never touched cost nothing to unmap, but each call does */
         (void)memory_give_back(o->store->memory, 2 * o->state.copied);
     }
-    while (store_tidy(o->store)) { /* the entry may need this memory, also that of keys which the overlay has deleted */
+    while (store_tidy(o->store) && much) {
         (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_BYTES);
     }
     overlay_names_clear(o);
+    o->ended_churn = memory_churn(o->store->memory);
 }
 
 bool overlay_init(struct overlay *o, struct store *beneath)

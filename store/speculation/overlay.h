@@ -84,6 +84,7 @@ struct overlay {
     /* public, read only: these describe the last command */
     bool has_only_demanded;    /* it was a decrement that failed, and asked other regions for units */
     bool is_refused;           /* `reserve` has refused, so overlay_run has not executed it */
+    size_t ended_churn;        /* memory_churn of `store` when the last speculation had ended */
     uint64_t allocated_before; /* memory_bytes of `store` when it began to execute */
     uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
     uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */

@@ -37,7 +37,7 @@ ALONE = {"hosts_die_come_go_and_are_upgraded_under_writes"}
 # The tests of these files are about the disk. The others keep their data in memory, where a sync never waits for the
 # writes of another test.
 ON_DISK = {"test_disk", "test_disk_faults", "test_docs", "test_failover", "test_memory_account", "test_memory_bookkeeping",
-           "test_memory_notices", "test_memory_outgrown", "test_memory_overcommit", "test_memory_peaks",
+           "test_memory_holes", "test_memory_notices", "test_memory_outgrown", "test_memory_overcommit", "test_memory_peaks",
            "test_memory_queues", "test_memory_replies", "test_memory_start", "test_memory_swap", "test_snapshots",
            "test_tiering_faults"}
 MEMORY, MEMORY_BYTES_MIN = "/dev/shm", 6 << 30

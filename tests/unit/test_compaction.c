@@ -396,6 +396,48 @@ START_TEST(displaced_content_leaves_revision_and_time)
 }
 END_TEST
 
+/* A process with `most` bytes for the store. */
+struct process {
+    const struct store *store;
+    uint64_t most;
+    unsigned n_measured;
+};
+
+static uint64_t spare_cb(void *ctx)
+{
+    struct process *process = ctx;
+
+    process->n_measured++;
+    return process->most > held(process->store) ? process->most - held(process->store) : 0;
+}
+
+START_TEST(a_write_compacts_first_only_if_it_would_not_fit_beside_the_holes)
+{
+    struct store *store = filled(adds[_i], KEYS, ELEMENTS), *plain = filled(adds[_i], KEYS, ELEMENTS);
+    const uint64_t full = held(store);
+    struct process process = {store, full + 64 * MIB, 0};
+
+    store_set_spare(store, &(struct store_spare){spare_cb, &process});
+    delete_most(store, KEYS);
+    for (unsigned i = 0; i < 1000; i++) {
+        tell(store, "SET small 1");
+    }
+    ck_assert_uint_gt(held(store), full / 2);
+    ck_assert_uint_lt(process.n_measured, 10);
+    tell(store, "SETRANGE large 62914560 x");
+    ck_assert_uint_lt(held(store), full / 4 + 66 * MIB);
+
+    delete_most(plain, KEYS);
+    for (unsigned i = 0; i < 1000; i++) {
+        tell(plain, "SET small 1");
+    }
+    tell(plain, "SETRANGE large 62914560 x");
+    ck_assert_same(store, plain);
+    store_free(store);
+    store_free(plain);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("compaction");
@@ -409,6 +451,7 @@ int main(void)
     tcase_add_loop_test(tests, medium_values_move_but_not_under_a_snapshot, 0, 2);
     tcase_add_loop_test(tests, values_change_their_size_within_a_limit_on_address_space, 0,
                         sizeof changes / sizeof *changes);
+    tcase_add_loop_test(tests, a_write_compacts_first_only_if_it_would_not_fit_beside_the_holes, 0, n);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
     tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);

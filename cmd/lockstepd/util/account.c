@@ -22,6 +22,9 @@
 #define LEADER_COPIES 3u
 /* The work without the turn may take this part of the limit together, which fits into the margin. */
 #define BESIDE_PART 32u
+/* What account_spare leaves to buffers, and to the growth between two of its calls. */
+#define SPARE_MARGIN_PART 32u
+#define SPARE_MARGIN_BYTES_MIN ((uint64_t)8 * 1024 * 1024)
 
 thread_local uint64_t account_allocated_bytes;
 
@@ -63,6 +66,16 @@ static void trim(struct account *a)
 uint64_t account_free(const struct account *a)
 {
     return a != NULL ? saturating_sub(a->limit_bytes, a->used_bytes + a->granted_bytes) : UINT64_MAX;
+}
+
+uint64_t account_spare(struct account *a)
+{
+    if (a == NULL || a->fatal_bytes == 0) {
+        return UINT64_MAX;
+    }
+    const uint64_t margin = max_u64(a->fatal_bytes / SPARE_MARGIN_PART, SPARE_MARGIN_BYTES_MIN);
+
+    return saturating_sub(a->fatal_bytes, a->measure(a->ctx) + margin);
 }
 
 void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)

@@ -44,6 +44,8 @@ struct account {
     bool (*may_grow)(void *ctx);    /* for account_lets_entry_grow. Optional */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
+    /* While a group loads its snapshot at the start, an entry must take less than this. 0: no group does. */
+    uint64_t loading_left_bytes;
     /* The next four follow from the memory of all voters; 0: there is no bound. */
     uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
     uint64_t write_max;                     /* the largest write */
@@ -88,6 +90,8 @@ static inline bool account_check_is_due(const struct account *account)
 bool account_is_short(struct account *account);
 /* Returns the free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
+/* Measures. Returns what an entry can take before the process comes near its end. */
+uint64_t account_spare(struct account *account);
 
 /* Returns the most that one cache may keep while the node has no work. */
 static inline size_t account_cache_bytes(const struct account *account)
@@ -144,6 +148,13 @@ static inline void account_turn_end(struct account *account, struct account_turn
 static inline bool account_lets_entry_grow(struct account *account)
 {
     return account == NULL || account->may_grow == NULL || account->may_grow(account->ctx);
+}
+
+/* True if an entry that takes `bytes`, or an unknown small amount if that is 0, must pause until a snapshot is loaded.
+ */
+static inline bool account_awaits_loading(const struct account *account, uint64_t bytes)
+{
+    return account != NULL && account->loading_left_bytes != 0 && bytes + 1 >= account->loading_left_bytes;
 }
 
 /* True if a command holds memory that it will free when it ends. */

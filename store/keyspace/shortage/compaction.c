@@ -31,6 +31,11 @@ static size_t total(const struct store *store, size_t (*measure)(const struct me
     return measure(store->memory) + search_sum_memory(store, measure);
 }
 
+size_t compaction_scattered_bytes(const struct store *store)
+{
+    return total(store, memory_fragmented);
+}
+
 uint64_t store_mapped_holes(const struct store *store)
 {
     return total(store, memory_mapped) - total(store, memory_bytes);
@@ -47,6 +52,7 @@ void store_plan_compaction(struct store *store, bool is_short)
     const size_t used = total(store, memory_used), scattered = total(store, memory_fragmented);
     const bool shrinks = used + used / SHRINKING_PART < c->used_bytes;
 
+    headroom_forget(&store->local.headroom);
     c->used_bytes = used;
     /* A pass skips trees that a snapshot shares, so during a snapshot, don't write off what the last pass left. */
     c->left_bytes = store->local.cut != NULL ? 0 : scattered < c->left_bytes ? scattered : c->left_bytes;
@@ -148,6 +154,29 @@ bool compaction_step(struct store *store)
     return c->is_running;
 }
 
+static void free_dead_nodes(struct store *store)
+{
+    while (nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES)) {
+        (void)pause_after(store, PAUSE_EVERY / 4);
+    }
+}
+
+void compaction_free_garbage(struct store *store)
+{
+    free_dead_nodes(store);
+    pause_give_back(store, SIZE_MAX / 2);
+}
+
+void compaction_run_pass(struct store *store)
+{
+    end_pass(store); /* a pass that was running has missed some of the holes */
+    store->local.compaction.is_running = true;
+    while (compaction_step(store)) {
+        (void)pause_after(store, PAUSE_EVERY);
+    }
+    compaction_free_garbage(store);
+}
+
 static int64_t slack_bytes(const struct store *store)
 {
     return (int64_t)total(store, memory_mapped) - (int64_t)keyspace_resident_bytes(store, store_charged_memory(store));
@@ -159,9 +188,7 @@ static void pay_for_holes(struct store *store, size_t bytes)
     const size_t goal = total(store, memory_visited) + bytes * VISITS_PER_HOLE;
 
     c->added_bytes += c->is_running ? bytes : 0;
-    while (nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES)) {
-        (void)pause_after(store, PAUSE_EVERY / 4);
-    }
+    free_dead_nodes(store);
     /* A pass that was running has missed some of the holes. */
     for (unsigned passes = c->is_running ? 2 : 1; passes > 0; passes--) {
         store_plan_compaction(store, false);

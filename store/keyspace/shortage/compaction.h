@@ -26,6 +26,12 @@ struct compaction {
 
 /* Run the pass for about 0.1 ms. Returns false if no pass is running. */
 bool compaction_step(struct store *store);
+/* Returns the bytes that a pass would free at best. */
+size_t compaction_scattered_bytes(const struct store *store);
+/* Frees the nodes of deleted trees, and returns all freed memory to the system. May pause. */
+void compaction_free_garbage(struct store *store);
+/* Runs a whole new pass, and then compaction_free_garbage. */
+void compaction_run_pass(struct store *store);
 /* Returns some freed memory to the system. Under a limit on address space, the entry also compacts in proportion to the
  * holes that it has left: a busy follower, or a node that replays its log, has no idle time for that. May pause. */
 void compaction_end_entry(struct store *store);

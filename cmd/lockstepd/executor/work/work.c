@@ -72,6 +72,9 @@ static bool lacks_memory(struct executor *ex)
 {
     const uint64_t bytes = store_expected_bytes(ex->config.store);
 
+    if (account_awaits_loading(ex->config.account, bytes)) {
+        return true;
+    }
     return bytes != 0 && (!account_turn_take(ex->config.account, &ex->work.turn, bytes) ||
                           !account_lets_entry_grow(ex->config.account));
 }
@@ -105,6 +108,11 @@ static bool ask_cb(void *ctx)
         w->gave_up = !pause_here(ex) && w->kind == WORK_READ;
     }
     return !w->gave_up;
+}
+
+static uint64_t spare_cb(void *account)
+{
+    return account_spare(account);
 }
 
 /* --- Running ------------------------------------------------------------------------------------------------------ */
@@ -233,6 +241,7 @@ bool work_init(struct executor *ex)
     w->time_slice_us = TIME_SLICE_US_DEFAULT;
     w->coroutine = coroutine_new(COROUTINE_COMMAND_BYTES);
     store_set_pause(ex->config.store, &pause);
+    store_set_spare(ex->config.store, &(struct store_spare){spare_cb, ex->config.account});
     return w->coroutine != NULL;
 }
 
@@ -242,5 +251,6 @@ void work_fini(struct executor *ex)
 
     assert(!work_is_paused(&ex->work));
     store_set_pause(ex->config.store, &none);
+    store_set_spare(ex->config.store, &(struct store_spare){0});
     coroutine_free(ex->work.coroutine);
 }
