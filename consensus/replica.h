@@ -525,6 +525,8 @@ struct replica_loading_info {
 bool replica_is_loading(const struct replica *replica);
 /* True while the replica reads the snapshot that it starts from, if that file has less than 4 MiB. */
 bool replica_loads_small_snapshot(const struct replica *replica);
+/* True while the start loads a snapshot, of any size. */
+bool replica_loads_own_snapshot(const struct replica *replica);
 void replica_loading_info(const struct replica *replica, struct replica_loading_info *info);
 
 /* Information */

@@ -196,6 +196,11 @@ bool replica_is_loading(const struct replica *r)
     return r->restore.loading || r->floor.is_copying || r->replay.running;
 }
 
+bool replica_loads_own_snapshot(const struct replica *r)
+{
+    return r->restore.load != NULL;
+}
+
 bool replica_loads_small_snapshot(const struct replica *r)
 {
     const struct snapshot_info *info = r->restore.load != NULL ? snapshot_dir_newest(r->snapshots.dir) : NULL;

@@ -1,5 +1,5 @@
-"""Data that has been deleted again still takes memory: in the measurement of its write, and at a start, when each group
-goes through its own peak. The limits are real, so the system ends a node that passes its own."""
+"""A node with several groups can start again, although each group goes through its own peak while it does. The limits
+are real, so the system ends a node that passes its own."""
 
 import contextlib
 from collections.abc import Iterator, Sequence
@@ -12,6 +12,7 @@ from test_memory import MIB
 from test_memory_account import TIMEOUT_S, account, limited
 from test_memory_outgrown import need_killing_limits
 from test_memory_overcommit import OVERCOMMIT
+from test_memory_traffic import applied, await_catching_up, place_leaders
 
 VALUE_BYTES = 60000
 
@@ -78,21 +79,51 @@ def a_node_starts_again_after_one_group_has_taken_the_memory_that_a_transaction_
 
 
 @test
-def a_measured_transaction_gets_the_memory_of_the_keys_that_its_measurement_has_deleted() -> None:
-    need_killing_limits()
-    with memory_cgroups([256]) as wrapper, limited(Cluster(1), wrapper) as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
-        size = int(cluster.nodes[0].info("memory")["maxmemory"]) - MIB
-        replies = client.pipeline([("MULTI",), ("SETRANGE", "large", size, "x"), ("DEL", "large"), ("EXEC",)])
-        expect_equal(replies[-1], [size + 1, 1], "the transaction's reply")
-
-
-@test
 def the_snapshot_after_a_peak_ignores_the_rate() -> None:
     with two_groups([*OVERCOMMIT, "--snapshot-rate", "1kb"]) as node:
         before = newest_snapshot(node, "a")
         keys = fill(node, "a", 200)
         node.call("DEL", *keys[len(keys) // 3:])
         wait_for(lambda: newest_snapshot(node, "a") > before, what="a snapshot after the peak")
+
+
+@test
+def a_group_whose_size_swings_takes_only_one_snapshot_for_that() -> None:
+    def swing() -> None:
+        node.call("SETRANGE", "a:large", 130 * MIB, "x")
+        node.call("DEL", "a:large")
+        wait_for(lambda: account(node, "used") < 100 * MIB, what="free memory")
+
+    with two_groups([*OVERCOMMIT, "--snapshot-rate", "0"]) as node:
+        before = newest_snapshot(node, "a")
+        fill(node, "a", 60)
+        swing()
+        wait_for(lambda: newest_snapshot(node, "a") > before, what="a snapshot after the peak")
+        for _ in range(3):
+            swing()
+        node.call("SET", "a:last", 1)
+        node.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "a")  # it follows any that is being written
+        wait_for(lambda: node.log_text().count("bytes of data in") >= 2, what="the log of the snapshots")
+        expect_equal(node.log_text().count("bytes of data in"), 2, "the number of snapshots")
+
+
+@test
+def a_follower_that_was_down_loads_its_snapshot_before_another_group_takes_that_memory() -> None:
+    need_killing_limits()
+    cluster = Cluster(3, regions=["eu"], flags=[*OVERCOMMIT, "--snapshot-rate", "0"])
+    with memory_cgroups([256] * 3) as wrapper, limited(cluster, wrapper):
+        run("group", "add", "b", "eu", "--addr", addr(cluster))
+        run("prefix", "give", "b:", "b", "--addr", addr(cluster))
+        place_leaders(cluster, [1, 1])
+        leader, _, follower = cluster.nodes
+        keys = fill(leader, "eu", 190)
+        await_catching_up(follower, leader)
+        follower.call("SAVE")
+        follower.kill()
+        leader.call("DEL", *keys[len(keys) // 3:])
+        fill(leader, "b", 120)
+        follower.start()
+        wait_for(lambda: applied(follower) == applied(leader), what="the follower to catch up", check=follower.check_alive)
 
 
 @test

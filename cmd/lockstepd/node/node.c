@@ -253,7 +253,7 @@ static void iteration_end_cb(uv_prepare_t *handle)
     }
     node_memory_iteration_end(&node->memory);
     growth_notices_advance(&node->notices, node, &node->memory);
-    restart_peaks_advance(&node->peaks, node, node->memory.start_free_bytes);
+    restart_peaks_advance(&node->peaks, node, &node->memory);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }

@@ -1,13 +1,25 @@
 #include "cmd/lockstepd/node/limits/restart_peaks.h"
 
 #include "base/number.h"
+#include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/growth.h"
 
 /* The peaks may exceed the present data by 1/FREE_PART of the free memory. The rest is for what the other groups add
  * while the snapshot is written. */
 #define FREE_PART 2u
+/* A group whose size swings gets another snapshot only after REPEAT_US, or when the other groups have taken
+ * 1/GROWN_PART of the memory that the peaks leave. */
+#define REPEAT_US 600000000u
+#define GROWN_PART 4u
+#define GROWN_BYTES_MIN ((uint64_t)1024 * 1024)
+/* The pauses after a request whose snapshot the writes have outrun, and after one that has failed otherwise. */
+#define RETRY_SOON_US 1000000u
 #define RETRY_US 30000000u
+/* While a group loads its snapshot, the entries of the others may add this part of the memory. */
+#define LOADING_PART 8u
+
+/* --- Snapshots after a peak --------------------------------------------------------------------------------------- */
 
 static void taken_cb(struct replica_snapshot_request *request, enum replica_status status,
                      const struct replica_snapshot_info *info)
@@ -16,45 +28,94 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
 
     (void)info;
     p->is_pending = false;
-    if (status == REPLICA_OK) {
-        p->bytes = p->next_bytes;
-        p->retry_us = 0;
-    }
+    p->result = status;
+    p->bytes = status == REPLICA_OK ? p->next_bytes : p->bytes;
 }
 
-static void request_snapshot(struct restart_peak *p, struct group *group)
+static void request_snapshot(struct restart_peak *p, struct group *group, uint64_t others_bytes)
 {
     p->request = (struct replica_snapshot_request){.data = p, .is_urgent = true, .cb = taken_cb};
     p->next_bytes = 0;
-    p->is_pending = replica_snapshot_take(group_replica(group), &p->request) == REPLICA_OK;
-    p->retry_us = p->is_pending ? group_now_us(group) + RETRY_US : 0;
+    p->others_bytes = others_bytes;
+    p->asked_us = group_now_us(group);
+    p->result = replica_snapshot_take(group_replica(group), &p->request);
+    p->is_pending = p->result == REPLICA_OK;
 }
 
-/* Updates the group's peak, and returns what a further snapshot would save at a start. */
-static uint64_t update(struct restart_peak *p, struct group *group)
+/* Returns what a further snapshot of the group would save at a start. */
+static uint64_t saving_of(const struct restart_peak *p, struct group *group)
 {
-    const uint64_t peak = store_take_peak(group_store(group));
-
-    p->bytes = max_u64(p->bytes, peak);
-    p->next_bytes = max_u64(p->next_bytes, peak);
-    return p->is_pending || replica_lacks_dataset(group_replica(group)) ? 0 : p->bytes - peak;
+    return p->is_pending || replica_lacks_dataset(group_replica(group)) ? 0 : p->bytes - p->now_bytes;
 }
 
-void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, uint64_t free_bytes)
+/* True if it is not too soon for another request. The peaks leave `left_bytes` of the memory. */
+static bool may_ask(const struct restart_peak *p, struct group *group, uint64_t others_bytes, uint64_t left_bytes)
 {
-    uint64_t sum = 0, most = 0;
-    unsigned chosen = 0;
+    const uint64_t since_us = group_now_us(group) - p->asked_us;
 
+    if (p->result != REPLICA_OK) {
+        return since_us >= (p->result == REPLICA_BUSY ? RETRY_SOON_US : RETRY_US);
+    }
+    return p->asked_us == 0 || since_us >= REPEAT_US ||
+           others_bytes > p->others_bytes + max_u64(left_bytes / GROWN_PART, GROWN_BYTES_MIN);
+}
+
+/* Asks each group that would save at least the average. */
+static void request_snapshots(struct restart_peaks *peaks, struct node *node, uint64_t free_bytes)
+{
+    const unsigned n = node_groups(node);
+    uint64_t savings = 0, sum = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        savings += saving_of(&peaks->groups[i], node_group(node, i));
+        sum += peaks->groups[i].bytes;
+    }
+    for (unsigned i = 0; i < n && savings > free_bytes / FREE_PART; i++) {
+        struct restart_peak *p = &peaks->groups[i];
+        struct group *group = node_group(node, i);
+        const uint64_t others = sum - p->bytes;
+
+        p->others_bytes = min_u64(p->others_bytes, others);
+        if (saving_of(p, group) >= savings / n && may_ask(p, group, others, saturating_sub(free_bytes, savings))) {
+            request_snapshot(p, group, others);
+        }
+    }
+}
+
+/* --- Entries during a start --------------------------------------------------------------------------------------- */
+
+/* Returns account.loading_left_bytes. */
+static uint64_t left_while_loading(struct restart_peaks *peaks, struct node *node, uint64_t memory_bytes)
+{
+    uint64_t grown = 0;
+    bool is_any_loading = false;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct restart_peak *p = &peaks->groups[i];
+        const bool is_loading = replica_loads_own_snapshot(group_replica(node_group(node, i)));
+
+        p->base_bytes = is_loading ? UINT64_MAX : min_u64(p->base_bytes, p->now_bytes);
+        grown += saturating_sub(p->now_bytes, p->base_bytes);
+        is_any_loading = is_any_loading || is_loading;
+    }
+    for (unsigned i = 0; i < node_groups(node) && !is_any_loading; i++) {
+        peaks->groups[i].base_bytes = peaks->groups[i].now_bytes;
+    }
+    return is_any_loading ? max_u64(saturating_sub(memory_bytes / LOADING_PART, grown), 1) : 0;
+}
+
+void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, struct node_memory *memory)
+{
     if (node_groups(node) == 1) {
-        return;
+        return; /* the process restarts when it gets another, and then passes the peak again */
     }
     for (unsigned i = 0; i < node_groups(node); i++) {
-        const uint64_t saving = update(&peaks->groups[i], node_group(node, i));
-        sum += saving;
-        chosen = saving > most ? i : chosen;
-        most = max_u64(most, saving);
+        struct restart_peak *p = &peaks->groups[i];
+
+        p->now_bytes = store_take_peak(group_store(node_group(node, i)));
+        p->bytes = max_u64(p->bytes, p->now_bytes);
+        p->next_bytes = max_u64(p->next_bytes, p->now_bytes);
     }
-    if (sum > free_bytes / FREE_PART && group_now_us(node_group(node, chosen)) >= peaks->groups[chosen].retry_us) {
-        request_snapshot(&peaks->groups[chosen], node_group(node, chosen));
-    }
+    request_snapshots(peaks, node, memory->start_free_bytes);
+    memory->account.loading_left_bytes = left_while_loading(peaks, node, memory->budget.bytes);
 }

@@ -2,7 +2,9 @@
  * peaks since their last snapshots together, although they never were before. Suppose that one group deletes half of
  * the node's data, and another fills that memory: a start would need both halves twice.
  *
- * This module has a group take a snapshot well before the peaks would exceed the node's memory. Loop thread only. */
+ * This module has a group take a snapshot well before the peaks would exceed the node's memory. A node that was down
+ * meanwhile has no such snapshot, so entries also leave the memory to the snapshots that are still being loaded.
+ * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 
@@ -13,20 +15,25 @@
 #include "consensus/replica.h"
 
 struct node;
+struct node_memory;
 
 /* The node embeds this struct, which must outlive its groups. Starts as zeros. */
 struct restart_peaks {
     /* private */
     struct restart_peak {
-        uint64_t bytes;      /* the peak since the last snapshot that this module has requested */
-        uint64_t next_bytes; /* the peak since the pending request */
-        uint64_t retry_us;   /* no request is made before this time */
+        uint64_t now_bytes;    /* the peak in the last loop iteration */
+        uint64_t bytes;        /* the peak since the last snapshot that this module has requested */
+        uint64_t next_bytes;   /* the peak since the pending request */
+        uint64_t others_bytes; /* the sum of the other groups' peaks at the last request */
+        uint64_t base_bytes;   /* the size from which its growth counts while another group loads */
+        uint64_t asked_us;     /* the time of the last request, or 0 */
         bool is_pending;
+        enum replica_status result; /* of the last request */
         struct replica_snapshot_request request;
     } groups[CONFIG_GROUPS_MAX];
 };
 
-/* Call it in each loop iteration. `free_bytes` is the memory that the present datasets would leave at a start. */
-void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, uint64_t free_bytes);
+/* Call it in each loop iteration. */
+void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, struct node_memory *memory);
 
 #endif
