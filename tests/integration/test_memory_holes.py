@@ -60,7 +60,8 @@ def a_measured_transaction_gets_the_memory_of_the_keys_that_its_measurement_has_
 
 @test
 def a_large_write_gets_the_memory_of_the_holes_that_a_pipeline_has_just_left() -> None:
-    expect_executed(lambda limit: [*holes(.88 * limit, 3900), *holes(.88 * limit, 3700), ("SETRANGE", "large", limit * 5 // 6, "x")])
+    expect_executed(lambda limit: [*holes(.88 * limit, 3900), *holes(.88 * limit, 3700),
+                                   ("SETRANGE", "large", limit * 5 // 6, "x")])
 
 
 @test
@@ -77,4 +78,5 @@ def a_transaction_gets_the_address_space_of_its_own_holes() -> None:
 
 @test
 def a_replay_does_not_add_up_the_holes_of_its_entries() -> None:
-    expect_executed(lambda limit: [command for size in range(3900, 2600, -200) for command in transaction(holes(.48 * limit, size))])
+    expect_executed(lambda limit: [command for size in range(3900, 2600, -200)
+                                   for command in transaction(holes(.48 * limit, size))])

@@ -194,7 +194,8 @@ def without_overcommit_both_sides_of_a_partition_together_stay_within_the_memory
     with three_regions(["--maxmemory-overcommit", "no"]) as cluster:
         cluster.cut("us")
         for size in (30 * MIB, 4 * MIB):
-            replies = at_once(cluster, lambda prefix, size=size: [("SETRANGE", f"{prefix}{size}:{n}", size, "x") for n in range(9)])
+            replies = at_once(cluster, lambda prefix, size=size: [("SETRANGE", f"{prefix}{size}:{n}", size, "x")
+                                                                  for n in range(9)])
             expect(all(size + 1 in of_region for of_region in replies.values()), "the replies are %r", replies)
         cluster.heal()
         wait_applied(cluster)

@@ -10,15 +10,16 @@
 /* A pass visits all keys, so it must free at least HOLE_BYTES_MIN, and 1/HOLE_PART of the data. */
 #define HOLE_BYTES_MIN ((size_t)2 * 1024 * 1024)
 #define HOLE_PART 32u
-/* The holes must also leave room for buffers: as much as they take, up to BUFFERS_BYTES and 1/BUFFERS_PART of the dataset's memory. */
+/* The holes must also leave room for buffers: as much as they take, up to BUFFERS_BYTES and 1/BUFFERS_PART of the
+ * dataset's memory. */
 #define BUFFERS_BYTES ((size_t)24 * 1024 * 1024)
 #define BUFFERS_PART 8u
 /* A plain command with fewer arguments, and a last one of fewer bytes, needs no estimate. */
 #define SMALL_ARGUMENTS 8u
 #define SMALL_BYTES 65536u
-/* A command without a bound usually needs up to SOURCE_TIMES the size of its keys, with its working memory. Patterns and
- * wildcards may multiply that, up to the limit of the data. The limit leaves a quarter of the memory free, so such a
- * command fits unless the holes are a large part of what is spare. */
+/* A command without a bound usually needs up to SOURCE_TIMES the size of its keys, with its working memory. Patterns
+ * and wildcards may multiply that, up to the limit of the data. The limit leaves a quarter of the memory free, so such
+ * a command fits unless the holes are a large part of what is spare. */
 #define SOURCE_TIMES 4u
 #define SOURCE_TIMES_MAX 65536u
 #define SPARE_PER_HOLE 3u
