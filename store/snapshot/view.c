@@ -112,26 +112,39 @@ void view_fini(struct snapshot_view *cut)
     if (cut->store->local.tier != NULL) {
         tier_snapshot_ended(cut->store);
     }
+    headroom_snapshot_ended(cut->store);
+}
+
+void view_give_up(struct snapshot_view *cut)
+{
+    struct snapshot_view empty = {.store = cut->store, .memory = memory_new(), .detached = true, .failed = true};
+
+    memcpy(empty.n_keys, cut->n_keys, sizeof empty.n_keys); /* the stream may be complete already */
+    view_fini(cut);
+    *cut = empty;
+}
+
+uint64_t view_deleted_bytes(const struct snapshot_view *cut)
+{
+    const uint64_t logical = keyspace_resident_bytes(cut->store, store_memory(cut->store));
+
+    return cut->logical_bytes > logical ? cut->logical_bytes - logical : 0;
 }
 
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max)
 {
     struct store *store = cut->store;
-    const uint64_t logical = keyspace_resident_bytes(store, store_memory(store));
+    const uint64_t deleted = view_deleted_bytes(cut);
 
-    if (logical + bytes_max >= cut->logical_bytes) {
+    if (deleted <= bytes_max) {
         return 0;
     }
     const uint64_t mapped = memory_mapped(store->memory) + (cut->detached ? memory_mapped(cut->memory) : 0);
-    const uint64_t deleted = cut->logical_bytes - logical,
-                   freed = mapped < cut->mapped_bytes ? cut->mapped_bytes - mapped : 0;
+    const uint64_t freed = mapped < cut->mapped_bytes ? cut->mapped_bytes - mapped : 0;
     if (deleted <= freed + bytes_max) {
         return 0;
     }
-    struct snapshot_view empty = {.store = store, .memory = memory_new(), .detached = true, .failed = true};
-    memcpy(empty.n_keys, cut->n_keys, sizeof empty.n_keys); /* the stream may be complete already */
-    view_fini(cut);
-    *cut = empty;
+    view_give_up(cut);
     return deleted - freed;
 }
 

@@ -78,6 +78,10 @@ struct snapshot_view {
 void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes_max);
 /* Hands what the view has kept to the store's allocator, which returns it to the system. */
 void view_fini(struct snapshot_view *cut);
+/* Fails the snapshot, and frees what it keeps at once. Call it between two commands. */
+void view_give_up(struct snapshot_view *cut);
+/* Returns by how much the dataset has shrunk since the snapshot began. */
+uint64_t view_deleted_bytes(const struct snapshot_view *cut);
 /* If the dataset has shrunk since the snapshot began, and more than `bytes_max` of the deleted data are still mapped,
  * fails the snapshot and frees them at once. Returns their size, or 0. */
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max);

@@ -2,45 +2,43 @@
 pipeline, or in a replay. The limits are real, so the system ends a node that passes its own."""
 
 import contextlib
-from collections.abc import Callable, Iterator
+import itertools
+from collections.abc import Iterator
 
 from cgroups import memory_cgroups
-from cluster import Cluster, RespError, wait_for
+from cluster import Cluster, Node, RespError, wait_for
 from harness import expect_equal, test
 from test_memory import MIB
 from test_memory_account import Command, limited
 from test_memory_limit import exchange
 from test_memory_outgrown import need_killing_limits
 
-Commands = Callable[[int], list[Command]]
-
 
 @contextlib.contextmanager
-def limited_nodes(n: int, ulimit: str = "") -> Iterator[Cluster]:
+def surviving(n_nodes: int = 1, mib: int = 256, ulimit: str = "") -> Iterator[tuple[Node, int]]:
+    """Gives the leader and its maxmemory. In the end, all nodes must have its keys, and again after a start."""
+    def has_keys() -> bool:
+        return all(node.once("DBSIZE") == n_keys for node in cluster.nodes)
+
+    def check_alive() -> None:
+        for node in cluster.nodes:
+            node.check_alive()
+
     need_killing_limits()
-    with memory_cgroups([512 if ulimit else 256] * n) as wrapper, limited(Cluster(n), ulimit + wrapper) as cluster:
-        yield cluster
-
-
-def expect_executed(commands_of: Commands, n_nodes: int = 1, ulimit: str = "") -> None:
-    """`commands_of` gets maxmemory. The nodes must execute the commands, and do so again at a start."""
-    with limited_nodes(n_nodes, ulimit) as cluster:
-        def has_keys() -> bool:
-            return all(node.once("DBSIZE") == n_keys for node in cluster.nodes)
-
-        def check_alive() -> None:
-            for node in cluster.nodes:
-                node.check_alive()
-
+    with memory_cgroups([mib] * n_nodes) as wrapper, limited(Cluster(n_nodes), ulimit + wrapper) as cluster:
         leader = cluster.leader()
         leader.call("CONFIG", "SET", "snapshot-log-size", 0)
-        replies = exchange(leader, [list(command) for command in commands_of(int(leader.info("memory")["maxmemory"]))])
-        expect_equal([reply for reply in replies if isinstance(reply, RespError)][:1], [], "the first error")
+        yield leader, int(leader.info("memory")["maxmemory"])
         n_keys = leader.call("DBSIZE")
         wait_for(has_keys, what="all keys", check=check_alive)
         cluster.kill_all()
         cluster.start()
         wait_for(has_keys, what="all keys after the start", check=check_alive)
+
+
+def execute(node: Node, commands: list[Command]) -> None:
+    replies = exchange(node, [list(command) for command in commands])
+    expect_equal([(i, reply) for i, reply in enumerate(replies) if isinstance(reply, RespError)][:1], [], "the first error")
 
 
 def holes(total: float, size: int, kept: int = 15) -> list[Command]:
@@ -53,30 +51,58 @@ def transaction(commands: list[Command]) -> list[Command]:
     return [("MULTI",), *commands, ("EXEC",)]
 
 
+def large(size: float) -> Command:
+    return ("SETRANGE", "large", int(size), "x")
+
+
 @test
 def a_measured_transaction_gets_the_memory_of_the_keys_that_its_measurement_has_deleted() -> None:
-    expect_executed(lambda limit: transaction([("SETRANGE", "large", limit - MIB, "x"), ("DEL", "large")]))
+    with surviving() as (leader, limit):
+        execute(leader, transaction([large(limit - MIB), ("DEL", "large")]))
 
 
 @test
 def a_large_write_gets_the_memory_of_the_holes_that_a_pipeline_has_just_left() -> None:
-    expect_executed(lambda limit: [*holes(.88 * limit, 3900), *holes(.88 * limit, 3700),
-                                   ("SETRANGE", "large", limit * 5 // 6, "x")])
+    with surviving() as (leader, limit):
+        execute(leader, [*holes(.88 * limit, 3900), *holes(.88 * limit, 3700), large(.83 * limit)])
 
 
 @test
 def a_transaction_gets_the_memory_of_its_own_holes_on_all_nodes() -> None:
-    expect_executed(lambda limit: transaction([*holes(.7 * limit, 3900), *holes(.7 * limit, 3500),
-                                               ("SETRANGE", "large", limit * 2 // 3, "x")]), n_nodes=3)
+    with surviving(n_nodes=3) as (leader, limit):
+        execute(leader, transaction([*holes(.7 * limit, 3900), *holes(.7 * limit, 3500), large(.67 * limit)]))
 
 
 @test
 def a_transaction_gets_the_address_space_of_its_own_holes() -> None:
-    expect_executed(lambda limit: transaction([command for size in (9000, 12000, 16000, 20000, 30000)
-                                               for command in holes(.75 * limit, size, 20)]), ulimit="ulimit -v 409600; ")
+    with surviving(mib=512, ulimit="ulimit -v 409600; ") as (leader, limit):
+        sizes = (9000, 12000, 16000, 20000, 30000)
+        execute(leader, transaction([command for size in sizes for command in holes(.75 * limit, size, 20)]))
 
 
 @test
 def a_replay_does_not_add_up_the_holes_of_its_entries() -> None:
-    expect_executed(lambda limit: [command for size in range(3900, 2600, -200)
-                                   for command in transaction(holes(.48 * limit, size))])
+    with surviving() as (leader, limit):
+        for size in range(3900, 2600, -200):
+            execute(leader, transaction(holes(.48 * limit, size)))
+
+
+def expect_large_write_after(*commands: Command) -> None:
+    """Before the commands, fifteen hashes fill the memory, and each page has elements of all of them."""
+    with surviving(mib=512) as (leader, limit):
+        for first in itertools.count(step=900):
+            execute(leader, [("HSET", f"h{i % 15}", *(word for f in range(6) for word in (6 * i + f, "v" * 500)))
+                             for i in range(first, first + 900)])
+            if int(leader.info("memory")["used_memory"]) > .93 * limit:
+                break
+        execute(leader, [*commands, large(.8 * limit)])
+
+
+@test
+def a_large_write_gets_the_memory_of_deleted_collections_that_a_snapshot_keeps() -> None:
+    expect_large_write_after(("BGSAVE",), ("DEL", *(f"h{i}" for i in range(1, 15))))
+
+
+@test
+def a_large_write_gets_the_holes_of_a_collection_that_a_snapshot_is_writing() -> None:
+    expect_large_write_after(("DEL", *(f"h{i}" for i in range(1, 15))), ("BGSAVE",))

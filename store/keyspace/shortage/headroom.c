@@ -17,16 +17,21 @@
 /* A plain command with fewer arguments, and a last one of fewer bytes, needs no estimate. */
 #define SMALL_ARGUMENTS 8u
 #define SMALL_BYTES 65536u
-/* A command without a bound usually needs up to SOURCE_TIMES the size of its keys, with its working memory. Patterns
- * and wildcards may multiply that, up to the limit of the data. The limit leaves a quarter of the memory free, so such
- * a command fits unless the holes are a large part of what is spare. */
+/* A command without a bound needs up to this many times the size of its keys, with its working memory. */
 #define SOURCE_TIMES 4u
-#define SOURCE_TIMES_MAX 65536u
+/* A pattern or wildcard may multiply that, up to the limit of the data. The limit leaves a quarter of the memory free,
+ * so such a command fits unless the holes are a large part of what is spare. */
+#define PATTERN_TIMES 65536u
 #define SPARE_PER_HOLE 3u
 
 void store_set_spare(struct store *store, const struct store_spare *host)
 {
     store->local.headroom.host = *host;
+}
+
+static size_t worthwhile_bytes(const struct store *store)
+{
+    return max_u64(HOLE_BYTES_MIN, memory_bytes(store->memory) / HOLE_PART);
 }
 
 __attribute__((noinline)) static void count_holes(struct store *store)
@@ -37,7 +42,7 @@ __attribute__((noinline)) static void count_holes(struct store *store)
     h->counted_churn = memory_churn(store->memory);
     h->left_bytes = min_u64(h->left_bytes, scattered);
     const size_t gain = scattered - h->left_bytes;
-    h->hole_bytes = gain > HOLE_BYTES_MIN && gain > memory_bytes(store->memory) / HOLE_PART ? gain : 0;
+    h->hole_bytes = gain > worthwhile_bytes(store) ? gain : 0;
 }
 
 /* The nodes of a deleted collection leave their holes only when they are freed. */
@@ -61,7 +66,7 @@ static void add_source_cb(void *ctx, struct iovec name, unsigned use)
 }
 
 /* Estimates the memory that the command takes. The dataset does not depend on the result. */
-static uint64_t estimate(const struct store_call *call)
+static uint64_t estimate(const struct store_call *call, uint64_t hole_bytes)
 {
     const struct store *store = call->store;
     const struct store_request request = {
@@ -74,33 +79,32 @@ static uint64_t estimate(const struct store_call *call)
         return 0;
     }
     store_growth_bound(&g, &request);
-    if (g.is_unbounded) {
-        (void)store_command_keys(call->command, call->argv, call->argc, add_source_cb, &sources);
+    const uint64_t bound = g.bytes + g.loose_bytes + g.resident_bytes;
+    if (!g.is_unbounded) {
+        return bound;
     }
-    return g.bytes + g.loose_bytes + g.resident_bytes + SOURCE_TIMES * sources.bytes +
-           min_u64(SOURCE_TIMES_MAX * sources.bytes, SPARE_PER_HOLE * possible_holes(store));
+    const bool has_pattern = !store_command_keys(call->command, call->argv, call->argc, add_source_cb, &sources) ||
+                             (call->command->categories & CATEGORY_JSON) != 0;
+    return bound + SOURCE_TIMES * sources.bytes +
+           (has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * hole_bytes) : 0);
 }
 
-/* True if the command fits without compaction. */
-__attribute__((noinline)) static bool fits(const struct store_call *call, size_t churn)
+static bool is_spare(struct store *store, uint64_t bytes)
 {
-    struct headroom *h = &call->store->local.headroom;
-    const uint64_t buffers = BUFFERS_BYTES + memory_bytes(call->store->memory) / BUFFERS_PART;
-    const uint64_t needed = estimate(call) + min_u64(possible_holes(call->store), buffers);
+    struct headroom *h = &store->local.headroom;
+    const size_t churn = memory_churn(store->memory);
 
-    if (needed + 2 * (churn - h->measured_churn) >= h->spare_bytes) {
+    if (bytes + 2 * (churn - h->measured_churn) >= h->spare_bytes) {
         h->measured_churn = churn;
         h->spare_bytes = h->host.bytes(h->host.ctx);
     }
-    return needed < h->spare_bytes;
+    return bytes < h->spare_bytes;
 }
 
-__attribute__((noinline)) static void compact(struct store *store)
+static void compact(struct store *store)
 {
     struct headroom *h = &store->local.headroom;
-    const unsigned selected = store->selected;
 
-    database_select(store, 0);
     compaction_free_garbage(store);
     count_holes(store);
     if (h->hole_bytes != 0) {
@@ -108,19 +112,60 @@ __attribute__((noinline)) static void compact(struct store *store)
         h->left_bytes = compaction_scattered_bytes(store);
         h->hole_bytes = 0;
     }
-    database_select(store, selected);
     headroom_forget(h);
+}
+
+/* Returns about what giving up the snapshot would free: deleted values, and the holes that it keeps a pass from. */
+static uint64_t pinned_bytes(const struct store *store)
+{
+    const struct snapshot_view *cut = store->local.cut;
+    const uint64_t bytes = cut != NULL && !cut->failed ? view_deleted_bytes(cut) + store->local.headroom.left_bytes : 0;
+
+    return bytes > worthwhile_bytes(store) ? bytes : 0;
+}
+
+__attribute__((noinline)) static void make_room(const struct store_call *call)
+{
+    struct store *store = call->store;
+    const uint64_t holes = possible_holes(store);
+
+    if (holes == 0 && pinned_bytes(store) == 0) {
+        return;
+    }
+    const uint64_t needed = estimate(call, holes + pinned_bytes(store));
+    const uint64_t buffers = min_u64(holes, BUFFERS_BYTES + memory_bytes(store->memory) / BUFFERS_PART);
+    const unsigned selected = store->selected;
+    if (is_spare(store, needed + buffers)) {
+        return;
+    }
+    database_select(store, 0);
+    if (holes != 0) {
+        compact(store);
+    }
+    /* A snapshot gives way only to the command itself, and not to a stream's worst case, which seldom comes true. */
+    if (pinned_bytes(store) != 0 && needed >= HOLE_BYTES_MIN && (call->command->categories & CATEGORY_STREAM) == 0 &&
+        !is_spare(store, needed)) {
+        view_give_up(store->local.cut);
+        compact(store);
+    }
+    database_select(store, selected);
 }
 
 void headroom_before_write(const struct store_call *call)
 {
     struct store *store = call->store;
-    const size_t churn = memory_churn(store->memory);
+    const struct headroom *h = &store->local.headroom;
 
-    if (churn - store->local.headroom.counted_churn >= CHURN_BYTES) {
+    if (memory_churn(store->memory) - h->counted_churn >= CHURN_BYTES) {
         count_holes(store);
     }
-    if (possible_holes(store) != 0 && !fits(call, churn)) {
-        compact(store);
+    if (h->hole_bytes != 0 || store->nodes.dead != NULL || store->local.cut != NULL) {
+        make_room(call);
     }
+}
+
+void headroom_snapshot_ended(struct store *store)
+{
+    store->local.headroom.left_bytes = 0;
+    store->local.headroom.counted_churn -= CHURN_BYTES;
 }
