@@ -525,8 +525,8 @@ struct replica_loading_info {
 bool replica_is_loading(const struct replica *replica);
 /* True while the replica reads the snapshot that it starts from, if that file has less than 4 MiB. */
 bool replica_loads_small_snapshot(const struct replica *replica);
-/* True while the start loads a snapshot, of any size. */
-bool replica_loads_own_snapshot(const struct replica *replica);
+/* Returns about the size of the dataset that the start is loading, and at least 1. Returns 0 if it loads none. */
+uint64_t replica_restoring_bytes(const struct replica *replica);
 void replica_loading_info(const struct replica *replica, struct replica_loading_info *info);
 
 /* Information */

@@ -338,6 +338,11 @@ void replica_load_close(struct replica_load *load)
     }
 }
 
+uint64_t replica_load_payload_bytes(const struct replica_load *load)
+{
+    return load->end != NULL ? load->end->payload_bytes : 0;
+}
+
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info)
 {
     *info =

@@ -196,9 +196,9 @@ bool replica_is_loading(const struct replica *r)
     return r->restore.loading || r->floor.is_copying || r->replay.running;
 }
 
-bool replica_loads_own_snapshot(const struct replica *r)
+uint64_t replica_restoring_bytes(const struct replica *r)
 {
-    return r->restore.load != NULL;
+    return r->restore.load != NULL ? replica_load_payload_bytes(r->restore.load) + 1 : 0;
 }
 
 bool replica_loads_small_snapshot(const struct replica *r)

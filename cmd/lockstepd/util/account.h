@@ -44,8 +44,6 @@ struct account {
     bool (*may_grow)(void *ctx);    /* for account_lets_entry_grow. Optional */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
-    /* While a group loads its snapshot at the start, an entry must take less than this. 0: no group does. */
-    uint64_t loading_left_bytes;
     /* The next four follow from the memory of all voters; 0: there is no bound. */
     uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
     uint64_t write_max;                     /* the largest write */
@@ -134,6 +132,11 @@ bool account_has_plenty(const struct account *account, uint64_t bytes);
  * node. So large ones take turns, in the order of their arrival. Returns true if work that will hold `bytes` may go on.
  * Otherwise it must pause, and ask again. */
 bool account_turn_take(struct account *account, struct account_turn *turn, uint64_t bytes);
+/* True if the work has the turn, or waits for it. */
+static inline bool account_turn_is_queued(const struct account_turn *turn)
+{
+    return turn->is_queued;
+}
 /* The slow path of account_turn_end. */
 void account_turn_leave(struct account *account, struct account_turn *turn);
 static inline void account_turn_end(struct account *account, struct account_turn *turn)
@@ -148,13 +151,6 @@ static inline void account_turn_end(struct account *account, struct account_turn
 static inline bool account_lets_entry_grow(struct account *account)
 {
     return account == NULL || account->may_grow == NULL || account->may_grow(account->ctx);
-}
-
-/* True if an entry that takes `bytes`, or an unknown small amount if that is 0, must pause until a snapshot is loaded.
- */
-static inline bool account_awaits_loading(const struct account *account, uint64_t bytes)
-{
-    return account != NULL && account->loading_left_bytes != 0 && bytes + 1 >= account->loading_left_bytes;
 }
 
 /* True if a command holds memory that it will free when it ends. */

@@ -72,7 +72,8 @@ static bool lacks_memory(struct executor *ex)
 {
     const uint64_t bytes = store_expected_bytes(ex->config.store);
 
-    if (account_awaits_loading(ex->config.account, bytes)) {
+    if (bytes >= ex->work.entry_bytes_max &&
+        !account_turn_is_queued(&ex->work.turn)) { /* others may wait for its turn */
         return true;
     }
     return bytes != 0 && (!account_turn_take(ex->config.account, &ex->work.turn, bytes) ||
@@ -218,6 +219,11 @@ bool executor_store_is_busy(const struct executor *ex)
     return work_is_paused(&ex->work);
 }
 
+void executor_limit_entries(struct executor *ex, uint64_t bytes)
+{
+    ex->work.entry_bytes_max = bytes;
+}
+
 void executor_set_time_slice_us(struct executor *ex, uint64_t time_slice_us)
 {
     ex->work.time_slice_us = time_slice_us > 0 ? time_slice_us : TIME_SLICE_US_DEFAULT;
@@ -239,6 +245,7 @@ bool work_init(struct executor *ex)
     const struct store_pause pause = {.ask = ask_cb, .ctx = ex};
 
     w->time_slice_us = TIME_SLICE_US_DEFAULT;
+    w->entry_bytes_max = UINT64_MAX;
     w->coroutine = coroutine_new(COROUTINE_COMMAND_BYTES);
     store_set_pause(ex->config.store, &pause);
     store_set_spare(ex->config.store, &(struct store_spare){spare_cb, ex->config.account});

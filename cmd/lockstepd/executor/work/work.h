@@ -41,8 +41,9 @@ struct work {
     bool gave_up;                       /* the current read was aborted; read_execute clears this */
     /* private */
     struct coroutine *coroutine;
-    uint64_t time_slice_us; /* for how long the store may take in one loop iteration */
-    uint64_t began_us;      /* when the store first took long in this loop iteration; 0: it did not */
+    uint64_t time_slice_us;   /* for how long the store may take in one loop iteration */
+    uint64_t began_us;        /* when the store first took long in this loop iteration; 0: it did not */
+    uint64_t entry_bytes_max; /* executor_limit_entries */
     struct work_entry entry;
     struct account_turn turn;
     bool entry_waits; /* `entry` waits for a paused read to end */

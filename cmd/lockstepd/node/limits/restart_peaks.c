@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/node/limits/restart_peaks.h"
 
 #include "base/number.h"
+#include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/growth.h"
@@ -16,8 +17,8 @@
 /* The pauses after a request whose snapshot the writes have outrun, and after one that has failed otherwise. */
 #define RETRY_SOON_US 1000000u
 #define RETRY_US 30000000u
-/* While a group loads its snapshot, the entries of the others may add this part of the memory. */
-#define LOADING_PART 8u
+/* No group waits for one that has applied nothing for this many election timeouts. */
+#define IDLE_TIMEOUTS 2u
 
 /* --- Snapshots after a peak --------------------------------------------------------------------------------------- */
 
@@ -84,27 +85,58 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
 
 /* --- Entries during a start --------------------------------------------------------------------------------------- */
 
-/* Returns account.loading_left_bytes. */
-static uint64_t left_while_loading(struct restart_peaks *peaks, struct node *node, uint64_t memory_bytes)
+/* True if the group has not caught up since the start, and is on its way. */
+static bool is_starting(struct restart_peak *p, struct group *group)
 {
-    uint64_t grown = 0;
-    bool is_any_loading = false;
+    const struct replica *replica = group_replica(group);
 
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        struct restart_peak *p = &peaks->groups[i];
-        const bool is_loading = replica_loads_own_snapshot(group_replica(node_group(node, i)));
-
-        p->base_bytes = is_loading ? UINT64_MAX : min_u64(p->base_bytes, p->now_bytes);
-        grown += saturating_sub(p->now_bytes, p->base_bytes);
-        is_any_loading = is_any_loading || is_loading;
+    p->has_started = p->has_started || group_is_retired(group) || group_is_current(group);
+    if (p->has_started) {
+        return false;
     }
-    for (unsigned i = 0; i < node_groups(node) && !is_any_loading; i++) {
-        peaks->groups[i].base_bytes = peaks->groups[i].now_bytes;
+    if (p->progress_us == 0 || p->applied != replica_applied(replica) || replica_restoring_bytes(replica) != 0 ||
+        executor_store_is_busy(group_executor(group))) {
+        p->applied = replica_applied(replica);
+        p->progress_us = group_now_us(group);
     }
-    return is_any_loading ? max_u64(saturating_sub(memory_bytes / LOADING_PART, grown), 1) : 0;
+    return group_now_us(group) - p->progress_us < (uint64_t)IDLE_TIMEOUTS * replica_election_timeout_ms(replica) * 1000;
 }
 
-void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, struct node_memory *memory)
+/* Returns the size that the groups have never had together, unless they were written in a partition. */
+static uint64_t excessive_bytes(const struct node_memory *memory)
+{
+    const uint64_t safe = memory->members.own.bytes * memory->budget.n_groups / 8 * 9;
+
+    return node_memory_is_overcommitted(memory) ? max_u64(safe, memory->account.fatal_bytes / 16 * 13) : safe;
+}
+
+/* The groups may grow as they like up to excessive_bytes. Beyond that, only the starting group that is furthest behind
+ * goes on, since the others have taken the memory that it will free. A tiered node spills while it loads. */
+static void order_entries(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
+{
+    const unsigned n = node_groups(node);
+    uint64_t bytes = 0, earliest_ms = UINT64_MAX;
+    unsigned earliest = n;
+
+    for (unsigned i = 0; i < n; i++) {
+        struct group *group = node_group(node, i);
+        const uint64_t loading =
+            memory->tiering.capacity_bytes == 0 ? replica_restoring_bytes(group_replica(group)) : 0;
+
+        bytes += peaks->groups[i].now_bytes + loading;
+        if (is_starting(&peaks->groups[i], group) && store_time_ms(group_store(group)) < earliest_ms) {
+            earliest_ms = store_time_ms(group_store(group)); /* 0 until its snapshot is loaded */
+            earliest = i;
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        const bool goes_on = earliest == n || i == earliest;
+        executor_limit_entries(group_executor(node_group(node, i)),
+                               goes_on ? UINT64_MAX : saturating_sub(excessive_bytes(memory), bytes));
+    }
+}
+
+void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
 {
     if (node_groups(node) == 1) {
         return; /* the process restarts when it gets another, and then passes the peak again */
@@ -117,5 +149,5 @@ void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, struc
         p->next_bytes = max_u64(p->next_bytes, p->now_bytes);
     }
     request_snapshots(peaks, node, memory->start_free_bytes);
-    memory->account.loading_left_bytes = left_while_loading(peaks, node, memory->budget.bytes);
+    order_entries(peaks, node, memory);
 }

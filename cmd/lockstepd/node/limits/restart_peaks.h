@@ -3,8 +3,8 @@
  * the node's data, and another fills that memory: a start would need both halves twice.
  *
  * This module has a group take a snapshot well before the peaks would exceed the node's memory. A node that was down
- * meanwhile has no such snapshot, so entries also leave the memory to the snapshots that are still being loaded.
- * Loop thread only. */
+ * meanwhile has no such snapshot. So if the groups grow beyond the limit of the data during a start, their entries are
+ * applied in the order of their times. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 
@@ -25,8 +25,10 @@ struct restart_peaks {
         uint64_t bytes;        /* the peak since the last snapshot that this module has requested */
         uint64_t next_bytes;   /* the peak since the pending request */
         uint64_t others_bytes; /* the sum of the other groups' peaks at the last request */
-        uint64_t base_bytes;   /* the size from which its growth counts while another group loads */
+        uint64_t applied;      /* during the start: its applied index, */
+        uint64_t progress_us;  /* and when it last made progress */
         uint64_t asked_us;     /* the time of the last request, or 0 */
+        bool has_started;      /* it has caught up once */
         bool is_pending;
         enum replica_status result; /* of the last request */
         struct replica_snapshot_request request;
@@ -34,6 +36,6 @@ struct restart_peaks {
 };
 
 /* Call it in each loop iteration. */
-void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, struct node_memory *memory);
+void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory);
 
 #endif
