@@ -124,7 +124,7 @@ static uint64_t pinned_bytes(const struct store *store)
     return bytes > worthwhile_bytes(store) ? bytes : 0;
 }
 
-__attribute__((noinline)) static void make_room(const struct store_call *call)
+__attribute__((noinline)) static void free_memory(const struct store_call *call)
 {
     struct store *store = call->store;
     const uint64_t holes = possible_holes(store);
@@ -160,7 +160,7 @@ void headroom_before_write(const struct store_call *call)
         count_holes(store);
     }
     if (h->hole_bytes != 0 || store->nodes.dead != NULL || store->local.cut != NULL) {
-        make_room(call);
+        free_memory(call);
     }
 }
 
