@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"
@@ -26,12 +27,21 @@ struct view_excluded {
     char name[];
 };
 
+static uint64_t overhead_bytes(const struct store *store)
+{
+    struct store_footprint footprint;
+
+    store_footprint(store, &footprint);
+    return footprint.overhead_bytes;
+}
+
 void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes_max)
 {
     *cut = (struct snapshot_view){.store = store,
                                   .memory = store->memory,
                                   .revision = store->revision,
                                   .side_bytes_max = side_bytes_max,
+                                  .overhead_bytes = overhead_bytes(store),
                                   .logical_bytes = keyspace_resident_bytes(store, store_memory(store)),
                                   .mapped_bytes = memory_mapped(store->memory)};
     for (unsigned i = 0; i < store->n_databases; i++) {
@@ -124,17 +134,15 @@ void view_give_up(struct snapshot_view *cut)
     *cut = empty;
 }
 
-uint64_t view_deleted_bytes(const struct snapshot_view *cut)
+uint64_t view_kept_bytes(const struct snapshot_view *cut)
 {
-    const uint64_t logical = keyspace_resident_bytes(cut->store, store_memory(cut->store));
-
-    return cut->logical_bytes > logical ? cut->logical_bytes - logical : 0;
+    return cut->failed ? 0 : saturating_sub(overhead_bytes(cut->store), cut->overhead_bytes);
 }
 
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max)
 {
     struct store *store = cut->store;
-    const uint64_t deleted = view_deleted_bytes(cut);
+    const uint64_t deleted = saturating_sub(cut->logical_bytes, keyspace_resident_bytes(store, store_memory(store)));
 
     if (deleted <= bytes_max) {
         return 0;

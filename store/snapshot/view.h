@@ -69,6 +69,7 @@ struct snapshot_view {
     size_t side_bytes;     /* the size of the chunks, of the blocks in `saved`, and of `excluded` */
     size_t excluded_bytes; /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
+    uint64_t overhead_bytes;              /* store_footprint.overhead_bytes at the start */
     uint64_t logical_bytes, mapped_bytes; /* at the start: the resident part of store_memory, and memory_mapped */
     /* By database: keys emitted or in chunks so far, and the sum of their digests. */
     uint64_t n_keys[DATABASES_ALL], digests[DATABASES_ALL];
@@ -80,8 +81,8 @@ void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes
 void view_fini(struct snapshot_view *cut);
 /* Fails the snapshot, and frees what it keeps at once. Call it between two commands. */
 void view_give_up(struct snapshot_view *cut);
-/* Returns by how much the dataset has shrunk since the snapshot began. */
-uint64_t view_deleted_bytes(const struct snapshot_view *cut);
+/* Returns about how much of the store's memory only the snapshot uses. Takes a microsecond. */
+uint64_t view_kept_bytes(const struct snapshot_view *cut);
 /* If the dataset has shrunk since the snapshot began, and more than `bytes_max` of the deleted data are still mapped,
  * fails the snapshot and frees them at once. Returns their size, or 0. */
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max);

@@ -13,6 +13,8 @@ from test_memory_account import Command, limited
 from test_memory_limit import exchange
 from test_memory_outgrown import need_killing_limits
 
+DELETE_HASHES = ("DEL", *(f"h{i}" for i in range(1, 15)))
+
 
 @contextlib.contextmanager
 def surviving(n_nodes: int = 1, mib: int = 256, ulimit: str = "") -> Iterator[tuple[Node, int]]:
@@ -87,22 +89,25 @@ def a_replay_does_not_add_up_the_holes_of_its_entries() -> None:
             execute(leader, transaction(holes(.48 * limit, size)))
 
 
-def expect_large_write_after(*commands: Command) -> None:
-    """Before the commands, fifteen hashes fill the memory, and each page has elements of all of them."""
-    with surviving(mib=512) as (leader, limit):
-        for first in itertools.count(step=900):
-            execute(leader, [("HSET", f"h{i % 15}", *(word for f in range(6) for word in (6 * i + f, "v" * 500)))
-                             for i in range(first, first + 900)])
-            if int(leader.info("memory")["used_memory"]) > .93 * limit:
-                break
-        execute(leader, [*commands, large(.8 * limit)])
+def interleave_hashes(node: Node, total: float) -> None:
+    """Fills fifteen hashes, so that each page has elements of all of them."""
+    for first in itertools.count(step=900):
+        execute(node, [("HSET", f"h{i % 15}", *(word for f in range(6) for word in (6 * i + f, "v" * 500)))
+                       for i in range(first, first + 900)])
+        if int(node.info("memory")["used_memory"]) > total:
+            return
 
 
 @test
 def a_large_write_gets_the_memory_of_deleted_collections_that_a_snapshot_keeps() -> None:
-    expect_large_write_after(("BGSAVE",), ("DEL", *(f"h{i}" for i in range(1, 15))))
+    """The first write fits, and brings the data back to its size when the snapshot began."""
+    with surviving(mib=700) as (leader, limit):
+        interleave_hashes(leader, .62 * limit)
+        execute(leader, [("BGSAVE",), DELETE_HASHES, ("SETRANGE", "first", int(.58 * limit), "x"), large(.34 * limit)])
 
 
 @test
 def a_large_write_gets_the_holes_of_a_collection_that_a_snapshot_is_writing() -> None:
-    expect_large_write_after(("DEL", *(f"h{i}" for i in range(1, 15))), ("BGSAVE",))
+    with surviving(mib=512) as (leader, limit):
+        interleave_hashes(leader, .93 * limit)
+        execute(leader, [DELETE_HASHES, ("BGSAVE",), large(.8 * limit)])

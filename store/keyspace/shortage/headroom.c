@@ -65,28 +65,35 @@ static void add_source_cb(void *ctx, struct iovec name, unsigned use)
     sources->bytes += key != NULL ? key_value_bytes(key) : 0;
 }
 
-/* Estimates the memory that the command takes. The dataset does not depend on the result. */
-static uint64_t estimate(const struct store_call *call, uint64_t hole_bytes)
+/* Estimates of the memory that a command takes. The dataset does not depend on them. */
+struct need {
+    uint64_t likely_bytes; /* without guesses, and without a stream's worst case, which seldom comes true */
+    uint64_t most_bytes;
+};
+
+static struct need estimate(const struct store_call *call)
 {
     const struct store *store = call->store;
+    const struct store_command *command = call->command;
     const struct store_request request = {
-        .command = call->command, .argv = call->argv, .argc = call->argc, .database = store->selected};
+        .command = command, .argv = call->argv, .argc = call->argc, .database = store->selected};
     struct store_growth g = {.store = store, .is_tiered = store->local.tier != NULL, .is_next = true};
     struct sources sources = {.store = store};
 
-    if (call->command->growth == NULL && call->argc < SMALL_ARGUMENTS &&
-        call->argv[call->argc - 1].iov_len < SMALL_BYTES) {
-        return 0;
+    if (command->growth == NULL && call->argc < SMALL_ARGUMENTS && call->argv[call->argc - 1].iov_len < SMALL_BYTES) {
+        return (struct need){0};
     }
     store_growth_bound(&g, &request);
-    const uint64_t bound = g.bytes + g.loose_bytes + g.resident_bytes;
-    if (!g.is_unbounded) {
-        return bound;
+    struct need need = {g.bytes + ((command->categories & CATEGORY_STREAM) == 0 ? g.loose_bytes : 0),
+                        g.bytes + g.loose_bytes + g.resident_bytes};
+    if (g.is_unbounded) {
+        const bool has_pattern = !store_command_keys(command, call->argv, call->argc, add_source_cb, &sources) ||
+                                 (command->categories & CATEGORY_JSON) != 0;
+        need.most_bytes += SOURCE_TIMES * sources.bytes;
+        need.most_bytes +=
+            has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * possible_holes(store)) : 0;
     }
-    const bool has_pattern = !store_command_keys(call->command, call->argv, call->argc, add_source_cb, &sources) ||
-                             (call->command->categories & CATEGORY_JSON) != 0;
-    return bound + SOURCE_TIMES * sources.bytes +
-           (has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * hole_bytes) : 0);
+    return need;
 }
 
 static bool is_spare(struct store *store, uint64_t bytes)
@@ -104,7 +111,9 @@ static bool is_spare(struct store *store, uint64_t bytes)
 static void compact(struct store *store)
 {
     struct headroom *h = &store->local.headroom;
+    const unsigned selected = store->selected;
 
+    database_select(store, 0);
     compaction_free_garbage(store);
     count_holes(store);
     if (h->hole_bytes != 0) {
@@ -112,43 +121,33 @@ static void compact(struct store *store)
         h->left_bytes = compaction_scattered_bytes(store);
         h->hole_bytes = 0;
     }
+    database_select(store, selected);
     headroom_forget(h);
 }
 
-/* Returns about what giving up the snapshot would free: deleted values, and the holes that it keeps a pass from. */
-static uint64_t pinned_bytes(const struct store *store)
+/* True if the snapshot keeps deleted values, or keeps a pass from freeing holes. */
+static bool is_pinned(const struct store *store)
 {
     const struct snapshot_view *cut = store->local.cut;
-    const uint64_t bytes = cut != NULL && !cut->failed ? view_deleted_bytes(cut) + store->local.headroom.left_bytes : 0;
 
-    return bytes > worthwhile_bytes(store) ? bytes : 0;
+    return cut != NULL && !cut->failed &&
+           view_kept_bytes(cut) + store->local.headroom.left_bytes > worthwhile_bytes(store);
 }
 
 __attribute__((noinline)) static void free_memory(const struct store_call *call)
 {
     struct store *store = call->store;
-    const uint64_t holes = possible_holes(store);
+    const struct need need = estimate(call);
+    const uint64_t buffers = min_u64(possible_holes(store), BUFFERS_BYTES + memory_bytes(store->memory) / BUFFERS_PART);
 
-    if (holes == 0 && pinned_bytes(store) == 0) {
-        return;
-    }
-    const uint64_t needed = estimate(call, holes + pinned_bytes(store));
-    const uint64_t buffers = min_u64(holes, BUFFERS_BYTES + memory_bytes(store->memory) / BUFFERS_PART);
-    const unsigned selected = store->selected;
-    if (is_spare(store, needed + buffers)) {
-        return;
-    }
-    database_select(store, 0);
-    if (holes != 0) {
+    if (buffers != 0 && !is_spare(store, need.most_bytes + buffers)) {
         compact(store);
     }
-    /* A snapshot gives way only to the command itself, and not to a stream's worst case, which seldom comes true. */
-    if (pinned_bytes(store) != 0 && needed >= HOLE_BYTES_MIN && (call->command->categories & CATEGORY_STREAM) == 0 &&
-        !is_spare(store, needed)) {
+    if (store->local.cut != NULL && need.likely_bytes >= HOLE_BYTES_MIN && !is_spare(store, need.likely_bytes) &&
+        is_pinned(store)) {
         view_give_up(store->local.cut);
         compact(store);
     }
-    database_select(store, selected);
 }
 
 void headroom_before_write(const struct store_call *call)

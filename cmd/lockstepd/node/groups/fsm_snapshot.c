@@ -100,6 +100,9 @@ static enum replica_view_memory view_memory(void *cut)
     const struct fsm_snapshot *fsm = taken->fsm;
     const uint64_t kept = kept_bytes(taken), left = min_u64(kept, fsm->memory_bytes / LEFT_PART);
 
+    if (kept > unasked_bytes(fsm)) {
+        (void)account_is_short(fsm->account); /* it measures: a paused entry may have taken much since the last tick */
+    }
     /* Growth may be data that has only changed hands, or pages that are not touched yet. A refusal has measured, so the
      * second request tells how things stand. It is repeated at each call. */
     if (kept <= unasked_bytes(fsm) || account_grants(fsm->account, left, saturating_sub(kept, taken->granted_bytes))) {
