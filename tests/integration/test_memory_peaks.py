@@ -107,8 +107,10 @@ def a_group_whose_size_swings_takes_only_one_snapshot_for_that() -> None:
         expect_equal(node.log_text().count("bytes of data in"), 2, "the number of snapshots")
 
 
-@test
-def a_follower_that_was_down_loads_its_snapshot_before_another_group_takes_that_memory() -> None:
+@contextlib.contextmanager
+def returning_follower(eu_mib: int) -> Iterator[tuple[Node, list[str]]]:
+    """Gives the leader and the keys of its group `eu`, which a follower has in its snapshot. That follower is down until
+    the end, and must then catch up."""
     need_killing_limits()
     cluster = Cluster(3, regions=["eu"], flags=[*OVERCOMMIT, "--snapshot-rate", "0"])
     with memory_cgroups([256] * 3) as wrapper, limited(cluster, wrapper):
@@ -116,14 +118,31 @@ def a_follower_that_was_down_loads_its_snapshot_before_another_group_takes_that_
         run("prefix", "give", "b:", "b", "--addr", addr(cluster))
         place_leaders(cluster, [1, 1])
         leader, _, follower = cluster.nodes
-        keys = fill(leader, "eu", 190)
+        keys = fill(leader, "eu", eu_mib)
         await_catching_up(follower, leader)
         follower.call("SAVE")
         follower.kill()
-        leader.call("DEL", *keys[len(keys) // 3:])
-        fill(leader, "b", 120)
+        yield leader, keys
         follower.start()
         wait_for(lambda: applied(follower) == applied(leader), what="the follower to catch up", check=follower.check_alive)
+
+
+@test
+def a_follower_that_was_down_loads_its_snapshot_before_another_group_takes_that_memory() -> None:
+    with returning_follower(190) as (leader, keys):
+        leader.call("DEL", *keys[len(keys) // 3:])
+        fill(leader, "b", 120)
+
+
+@test
+def a_follower_that_was_down_passes_the_peak_of_one_group_before_another_takes_that_memory() -> None:
+    with returning_follower(1) as (leader, _):
+        leader.call("ZADD", "eu:z", *(word for i in range(20000) for word in (i * 7919 % 20000, i)))
+        for weight in range(40):  # so that `eu` takes longer to catch up than `b`
+            leader.call("ZUNIONSTORE", "eu:union", 2, "eu:z", "eu:z", "WEIGHTS", weight, 1)
+        leader.call("SETRANGE", "eu:large", 150 * MIB, "x")
+        leader.call("DEL", "eu:large")
+        fill(leader, "b", 150)
 
 
 @test

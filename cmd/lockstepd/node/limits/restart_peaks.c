@@ -17,6 +17,8 @@
 /* The pauses after a request whose snapshot the writes have outrun, and after one that has failed otherwise. */
 #define RETRY_SOON_US 1000000u
 #define RETRY_US 30000000u
+/* While they are ahead of a starting group, the others may together add this part of the memory. */
+#define AHEAD_PART 8u
 /* No group waits for one that has applied nothing for this many election timeouts. */
 #define IDLE_TIMEOUTS 2u
 
@@ -102,37 +104,49 @@ static bool is_starting(struct restart_peak *p, struct group *group)
     return group_now_us(group) - p->progress_us < (uint64_t)IDLE_TIMEOUTS * replica_election_timeout_ms(replica) * 1000;
 }
 
-/* Returns the size that the groups have never had together, unless they were written in a partition. */
-static uint64_t excessive_bytes(const struct node_memory *memory)
+/* Returns what the groups leave of the limit of the data, with the datasets that are being loaded, or 0 if none is. A
+ * tiered node spills while it loads. */
+static uint64_t left_beside_loads(const struct restart_peaks *peaks, struct node *node,
+                                  const struct node_memory *memory)
 {
-    const uint64_t safe = memory->members.own.bytes * memory->budget.n_groups / 8 * 9;
+    uint64_t bytes = 0, loading = 0;
 
-    return node_memory_is_overcommitted(memory) ? max_u64(safe, memory->account.fatal_bytes / 16 * 13) : safe;
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        bytes += peaks->groups[i].now_bytes;
+        loading += replica_restoring_bytes(group_replica(node_group(node, i)));
+    }
+    bytes += memory->tiering.capacity_bytes == 0 ? loading : 0;
+    return loading != 0 ? saturating_sub(memory->members.own.bytes * memory->budget.n_groups, bytes) : 0;
 }
 
-/* The groups may grow as they like up to excessive_bytes. Beyond that, only the starting group that is furthest behind
- * goes on, since the others have taken the memory that it will free. A tiered node spills while it loads. */
+/* Keeps the starting groups from growing far ahead of the earliest, whose peak may be yet to come. They need not wait
+ * for a long load while they fit beside it. A group that has caught up is never paused. */
 static void order_entries(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
 {
     const unsigned n = node_groups(node);
-    uint64_t bytes = 0, earliest_ms = UINT64_MAX;
+    const uint64_t ahead = memory->budget.bytes / AHEAD_PART / (n - 1), left = left_beside_loads(peaks, node, memory);
+    uint64_t earliest_ms = UINT64_MAX;
     unsigned earliest = n;
 
     for (unsigned i = 0; i < n; i++) {
         struct group *group = node_group(node, i);
-        const uint64_t loading =
-            memory->tiering.capacity_bytes == 0 ? replica_restoring_bytes(group_replica(group)) : 0;
-
-        bytes += peaks->groups[i].now_bytes + loading;
         if (is_starting(&peaks->groups[i], group) && store_time_ms(group_store(group)) < earliest_ms) {
             earliest_ms = store_time_ms(group_store(group)); /* 0 until its snapshot is loaded */
             earliest = i;
         }
     }
     for (unsigned i = 0; i < n; i++) {
-        const bool goes_on = earliest == n || i == earliest;
-        executor_limit_entries(group_executor(node_group(node, i)),
-                               goes_on ? UINT64_MAX : saturating_sub(excessive_bytes(memory), bytes));
+        struct restart_peak *p = &peaks->groups[i];
+        struct group *group = node_group(node, i);
+        const bool goes_on = earliest == n || i == earliest || p->has_started;
+
+        if (replica_restoring_bytes(group_replica(group)) != 0) {
+            p->base_bytes = UINT64_MAX;
+        } else if (goes_on || p->base_bytes == UINT64_MAX) {
+            p->base_bytes = p->now_bytes;
+        }
+        const uint64_t own = saturating_sub(ahead, saturating_sub(p->now_bytes, p->base_bytes));
+        executor_limit_entries(group_executor(group), goes_on ? UINT64_MAX : max_u64(own, left));
     }
 }
 

@@ -3,8 +3,8 @@
  * the node's data, and another fills that memory: a start would need both halves twice.
  *
  * This module has a group take a snapshot well before the peaks would exceed the node's memory. A node that was down
- * meanwhile has no such snapshot. So if the groups grow beyond the limit of the data during a start, their entries are
- * applied in the order of their times. Loop thread only. */
+ * meanwhile has no such snapshot. So while groups catch up after a start, none may grow much ahead of the
+ * others' cluster times. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_RESTART_PEAKS_H
 
@@ -28,6 +28,7 @@ struct restart_peaks {
         uint64_t applied;      /* during the start: its applied index, */
         uint64_t progress_us;  /* and when it last made progress */
         uint64_t asked_us;     /* the time of the last request, or 0 */
+        uint64_t base_bytes;   /* its size when it was last not ahead of another group */
         bool has_started;      /* it has caught up once */
         bool is_pending;
         enum replica_status result; /* of the last request */
