@@ -67,7 +67,7 @@ static void add_source_cb(void *ctx, struct iovec name, unsigned use)
 
 /* Estimates of the memory that a command takes. The dataset does not depend on them. */
 struct need {
-    uint64_t likely_bytes; /* without guesses, and without a stream's worst case, which seldom comes true */
+    uint64_t likely_bytes; /* without guesses, and without worst cases that seldom come true */
     uint64_t most_bytes;
 };
 
@@ -84,8 +84,9 @@ static struct need estimate(const struct store_call *call)
         return (struct need){0};
     }
     store_growth_bound(&g, &request);
-    struct need need = {g.bytes + ((command->categories & CATEGORY_STREAM) == 0 ? g.loose_bytes : 0),
-                        g.bytes + g.loose_bytes + g.resident_bytes};
+    /* The padding of a string is known exactly, and so is the size of a restored value. */
+    const bool is_exact = (command->categories & (CATEGORY_STRING | CATEGORY_BITMAP | CATEGORY_KEYSPACE)) != 0;
+    struct need need = {g.bytes + (is_exact ? g.loose_bytes : 0), g.bytes + g.loose_bytes + g.resident_bytes};
     if (g.is_unbounded) {
         const bool has_pattern = !store_command_keys(command, call->argv, call->argc, add_source_cb, &sources) ||
                                  (command->categories & CATEGORY_JSON) != 0;
