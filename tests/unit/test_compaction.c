@@ -448,7 +448,7 @@ START_TEST(a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case)
     delete_most(store, KEYS);
     tell(store, "BF.MADD filter a b c d e f g h i j k l m n o p q r s t");
     ck_assert(!store->local.cut->failed);
-    tell(store, "SETRANGE large 16777216 x");
+    tell(store, _i == 0 ? "SETRANGE large 16777216 x" : "IDMP client 1 SETBIT large 134217728 1");
     ck_assert(store->local.cut->failed);
     store_snapshot_end(snapshot);
     store_free(store);
@@ -469,7 +469,7 @@ int main(void)
     tcase_add_loop_test(tests, values_change_their_size_within_a_limit_on_address_space, 0,
                         sizeof changes / sizeof *changes);
     tcase_add_loop_test(tests, a_write_compacts_first_only_if_it_would_not_fit_beside_the_holes, 0, n);
-    tcase_add_test(tests, a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case);
+    tcase_add_loop_test(tests, a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case, 0, 2);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
     tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);

@@ -71,6 +71,16 @@ struct need {
     uint64_t most_bytes;
 };
 
+/* Returns the categories of the command, or of the one that IDMP or CHECK wraps. */
+static uint64_t categories_of(const struct store_call *call)
+{
+    const struct iovec *argv = call->argv;
+    unsigned argc = call->argc;
+    const struct store_command *command = store_command_guarded(call->command, &argv, &argc);
+
+    return command != NULL ? command->categories : 0;
+}
+
 static struct need estimate(const struct store_call *call)
 {
     const struct store *store = call->store;
@@ -85,11 +95,11 @@ static struct need estimate(const struct store_call *call)
     }
     store_growth_bound(&g, &request);
     /* The padding of a string is known exactly, and so is the size of a restored value. */
-    const bool is_exact = (command->categories & (CATEGORY_STRING | CATEGORY_BITMAP | CATEGORY_KEYSPACE)) != 0;
+    const bool is_exact = (categories_of(call) & (CATEGORY_STRING | CATEGORY_BITMAP | CATEGORY_KEYSPACE)) != 0;
     struct need need = {g.bytes + (is_exact ? g.loose_bytes : 0), g.bytes + g.loose_bytes + g.resident_bytes};
     if (g.is_unbounded) {
         const bool has_pattern = !store_command_keys(command, call->argv, call->argc, add_source_cb, &sources) ||
-                                 (command->categories & CATEGORY_JSON) != 0;
+                                 (categories_of(call) & CATEGORY_JSON) != 0;
         need.most_bytes += SOURCE_TIMES * sources.bytes;
         need.most_bytes +=
             has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * possible_holes(store)) : 0;
