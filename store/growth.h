@@ -26,7 +26,8 @@ struct store_growth {
     /* The results. Those for search indexes and for the cells of merge groups are estimates. */
     uint64_t bytes;          /* added to store_charged_memory in proportion to the arguments */
     uint64_t loose_bytes;    /* added beyond that in the worst case, such as the zeros before SETBIT's offset */
-    uint64_t resident_bytes; /* added to store_resident_memory beyond both, in the worst case */
+    uint64_t known_bytes;    /* the part of loose_bytes that is no guess, if `is_next`: padding, a restored value */
+    uint64_t resident_bytes; /* added to store_resident_memory beyond all that, in the worst case */
     bool is_unbounded;       /* there is no worst case */
     /* private */
     unsigned database;

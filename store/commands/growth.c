@@ -63,6 +63,7 @@ uint64_t growth_unbounded(struct store_growth *g, const struct iovec *argv, unsi
 static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t offset, uint64_t len)
 {
     const struct key *key = known_key(g, name);
+    const uint64_t loose = g->loose_bytes;
     if (key != NULL) {
         const uint64_t end = max_u64(offset, key_value_bytes(key));
         g->loose_bytes += saturating_sub(end, key_stored_bytes(key));
@@ -72,6 +73,7 @@ static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t 
         const bool expands = !g->is_next && (g->compresses || g->store->compressed.n_keys > 0);
         g->loose_bytes += max_u64(offset, expands ? COMPRESSED_PLAIN_MAX : 0);
     }
+    g->known_bytes += g->loose_bytes - loose;
     return KEYSPACE_KEY_BYTES + name.iov_len + len;
 }
 
@@ -174,6 +176,7 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
         (void)rdb_value_skip(&reader, type, &bytes);
     }
     g->loose_bytes += saturating_sub(bytes, argv[3].iov_len);
+    g->known_bytes += saturating_sub(bytes, argv[3].iov_len);
     g->resident_bytes += bytes;
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + min_u64(bytes, argv[3].iov_len);
 }

@@ -94,9 +94,7 @@ static struct need estimate(const struct store_call *call)
         return (struct need){0};
     }
     store_growth_bound(&g, &request);
-    /* The padding of a string is known exactly, and so is the size of a restored value. */
-    const bool is_exact = (categories_of(call) & (CATEGORY_STRING | CATEGORY_BITMAP | CATEGORY_KEYSPACE)) != 0;
-    struct need need = {g.bytes + (is_exact ? g.loose_bytes : 0), g.bytes + g.loose_bytes + g.resident_bytes};
+    struct need need = {g.bytes + g.known_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
     if (g.is_unbounded) {
         const bool has_pattern = !store_command_keys(command, call->argv, call->argc, add_source_cb, &sources) ||
                                  (categories_of(call) & CATEGORY_JSON) != 0;
