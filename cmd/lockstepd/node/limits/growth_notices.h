@@ -12,8 +12,8 @@
  *    allowance. The write is then admitted or refused by the limit, which now reflects the other groups' writes.
  * 4. The leader withdraws the notice. Whoever applies the withdrawal has applied the write.
  *
- * No leader waits for a group that is silent, so that a partition refuses no write, nor for more than 30 s. Loop thread
- * only. */
+ * No leader waits for a group that is silent, so that a partition refuses no write. It waits for any other group for at
+ * most 30 s. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_GROWTH_NOTICES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_GROWTH_NOTICES_H
 
