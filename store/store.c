@@ -64,18 +64,21 @@ bool store_tidy(struct store *store)
 
 void store_footprint(const struct store *store, struct store_footprint *footprint)
 {
-    const struct memory *flushed =
-        store->local.cut != NULL && store->local.cut->detached ? store->local.cut->memory : NULL;
+    const struct snapshot_view *cut = store->local.cut;
+    const struct memory *flushed = cut != NULL && cut->detached ? cut->memory : NULL;
     uint64_t held = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0);
     uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
-    const uint64_t logical = keyspace_resident_bytes(store, store_charged_memory(store));
 
     search_add_footprint(store, &held, &used);
-    *footprint = (struct store_footprint){.bytes = held,
-                                          .overhead_bytes = saturating_sub(used, logical),
-                                          .spare_bytes = search_graph_bytes(store),
-                                          .has_garbage = store->local.cut != NULL || store->nodes.dead != NULL ||
-                                                         store->running.applying};
+    const uint64_t overhead = saturating_sub(used, keyspace_resident_bytes(store, store_charged_memory(store)));
+    const uint64_t pinned = cut != NULL ? saturating_sub(overhead, cut->overhead_bytes) : 0;
+    *footprint =
+        (struct store_footprint){.bytes = held,
+                                 .overhead_bytes = overhead,
+                                 .spare_bytes = search_graph_bytes(store),
+                                 .pinned_bytes = pinned,
+                                 .deleted_bytes = pinned != 0 ? min_u64(pinned, view_shrinkage(cut)) : 0,
+                                 .has_garbage = cut != NULL || store->nodes.dead != NULL || store->running.applying};
 }
 
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,

@@ -27,21 +27,16 @@ struct view_excluded {
     char name[];
 };
 
-static uint64_t overhead_bytes(const struct store *store)
+void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes_max)
 {
     struct store_footprint footprint;
 
     store_footprint(store, &footprint);
-    return footprint.overhead_bytes;
-}
-
-void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes_max)
-{
     *cut = (struct snapshot_view){.store = store,
                                   .memory = store->memory,
                                   .revision = store->revision,
                                   .side_bytes_max = side_bytes_max,
-                                  .overhead_bytes = overhead_bytes(store),
+                                  .overhead_bytes = footprint.overhead_bytes,
                                   .logical_bytes = keyspace_resident_bytes(store, store_memory(store)),
                                   .mapped_bytes = memory_mapped(store->memory)};
     for (unsigned i = 0; i < store->n_databases; i++) {
@@ -127,22 +122,23 @@ void view_fini(struct snapshot_view *cut)
 
 void view_give_up(struct snapshot_view *cut)
 {
-    struct snapshot_view empty = {.store = cut->store, .memory = memory_new(), .detached = true, .failed = true};
+    struct snapshot_view empty = {
+        .store = cut->store, .memory = memory_new(), .overhead_bytes = UINT64_MAX, .detached = true, .failed = true};
 
     memcpy(empty.n_keys, cut->n_keys, sizeof empty.n_keys); /* the stream may be complete already */
     view_fini(cut);
     *cut = empty;
 }
 
-uint64_t view_kept_bytes(const struct snapshot_view *cut)
+uint64_t view_shrinkage(const struct snapshot_view *cut)
 {
-    return cut->failed ? 0 : saturating_sub(overhead_bytes(cut->store), cut->overhead_bytes);
+    return saturating_sub(cut->logical_bytes, keyspace_resident_bytes(cut->store, store_memory(cut->store)));
 }
 
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max)
 {
     struct store *store = cut->store;
-    const uint64_t deleted = saturating_sub(cut->logical_bytes, keyspace_resident_bytes(store, store_memory(store)));
+    const uint64_t deleted = view_shrinkage(cut);
 
     if (deleted <= bytes_max) {
         return 0;

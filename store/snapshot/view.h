@@ -81,8 +81,8 @@ void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes
 void view_fini(struct snapshot_view *cut);
 /* Fails the snapshot, and frees what it keeps at once. Call it between two commands. */
 void view_give_up(struct snapshot_view *cut);
-/* Returns about how much of the store's memory only the snapshot uses. Takes a microsecond. */
-uint64_t view_kept_bytes(const struct snapshot_view *cut);
+/* Returns by how much the data in memory is smaller than at the start. */
+uint64_t view_shrinkage(const struct snapshot_view *cut);
 /* If the dataset has shrunk since the snapshot began, and more than `bytes_max` of the deleted data are still mapped,
  * fails the snapshot and frees them at once. Returns their size, or 0. */
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max);

@@ -157,6 +157,24 @@ def a_large_write_gets_the_memory_of_a_value_that_was_just_deleted() -> None:
                 client.once("DEL", group + ":x")
 
 
+@test
+def a_large_write_gets_the_memory_of_a_deleted_value_that_a_snapshot_keeps() -> None:
+    """The snapshot is of the same group, or of another one."""
+    def is_saving() -> bool:
+        return bool(node.info("persistence")["rdb_bgsave_in_progress"] == "1")
+
+    with small_cluster(1, [*OVERCOMMIT, "--snapshot-rate", "1mb"], regions=["eu"], mib=256) as cluster:
+        node = cluster.nodes[0]
+        add_groups(cluster, "a")
+        with node.client(TIMEOUT_S) as client:
+            for key in ("new", "a:new"):
+                client.once("SETRANGE", "old", 140 * MIB, "x")
+                wait_for(lambda: client.pipeline([("BGSAVE",)]) and is_saving(), what="the snapshot")
+                client.once("DEL", "old")
+                expect_equal(client.once("SETRANGE", key, 140 * MIB, "x"), 140 * MIB + 1, "the length of " + key)
+                client.once("DEL", key)
+
+
 def add_numbers(node: Node, key: str, n: int) -> None:
     for _ in range(n // 50000):
         node.call("RPUSH", key, *random.Random(1).choices(range(100), k=50000))

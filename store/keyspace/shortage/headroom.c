@@ -137,10 +137,11 @@ static void compact(struct store *store)
 /* True if the snapshot keeps deleted values, or keeps a pass from freeing holes. */
 static bool is_pinned(const struct store *store)
 {
-    const struct snapshot_view *cut = store->local.cut;
+    struct store_footprint footprint;
 
-    return cut != NULL && !cut->failed &&
-           view_kept_bytes(cut) + store->local.headroom.left_bytes > worthwhile_bytes(store);
+    store_footprint(store, &footprint);
+    return !store->local.cut->failed &&
+           footprint.pinned_bytes + store->local.headroom.left_bytes > worthwhile_bytes(store);
 }
 
 __attribute__((noinline)) static void free_memory(const struct store_call *call)

@@ -25,11 +25,10 @@ struct fsm_view {
     struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
-    uint64_t overhead_bytes; /* the store's overhead when the snapshot began */
-    uint64_t own_bytes;      /* store_snapshot_bytes at that time */
-    uint64_t side_bytes;     /* the most old strings that the store keeps: an entry that needs more ends the snapshot */
-    uint64_t granted_bytes;  /* kept_bytes when the account last granted it */
-    uint64_t short_bytes;    /* kept_bytes when the memory became short, or 0 if it is not */
+    uint64_t own_bytes;     /* store_snapshot_bytes when the snapshot began */
+    uint64_t side_bytes;    /* the most old strings that the store keeps: an entry that needs more ends the snapshot */
+    uint64_t granted_bytes; /* kept_bytes when the account last granted it */
+    uint64_t short_bytes;   /* kept_bytes when the memory became short, or 0 if it is not */
 };
 
 /* A snapshot may keep 1/KEPT_PART of the memory, or KEPT_BYTES, without asking the account. */
@@ -37,14 +36,6 @@ struct fsm_view {
 #define KEPT_BYTES ((uint64_t)2 * 1024 * 1024)
 /* It needs no memory for a copy of what it keeps, so it leaves at most this part of the memory to other holders. */
 #define LEFT_PART 16u
-
-static uint64_t overhead_bytes(const struct store *store)
-{
-    struct store_footprint footprint;
-
-    store_footprint(store, &footprint);
-    return footprint.overhead_bytes;
-}
 
 static uint64_t unasked_bytes(const struct fsm_snapshot *fsm)
 {
@@ -78,7 +69,6 @@ static void *view_begin(void *ctx, struct replica_view *cut)
     store_snapshot_view(taken->snapshot, &shown);
     *cut = (struct replica_view){shown.revision, shown.time_ms, shown.digest};
     taken->revision = shown.revision;
-    taken->overhead_bytes = overhead_bytes(fsm->store);
     taken->own_bytes = store_snapshot_bytes(taken->snapshot);
     if (fsm->taking != NULL) {
         fsm->taking(fsm->ctx);
@@ -90,8 +80,10 @@ static void *view_begin(void *ctx, struct replica_view *cut)
  * copies of small keys only in the snapshot's own count. */
 static uint64_t kept_bytes(const struct fsm_view *taken)
 {
-    return max_u64(saturating_sub(overhead_bytes(taken->fsm->store), taken->overhead_bytes),
-                   saturating_sub(store_snapshot_bytes(taken->snapshot), taken->own_bytes));
+    struct store_footprint footprint;
+
+    store_footprint(taken->fsm->store, &footprint);
+    return max_u64(footprint.pinned_bytes, saturating_sub(store_snapshot_bytes(taken->snapshot), taken->own_bytes));
 }
 
 static enum replica_view_memory view_memory(void *cut)

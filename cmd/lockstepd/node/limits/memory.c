@@ -343,11 +343,16 @@ static void measure_overcommit(struct node_memory *m)
         return;
     }
     const struct usage u = usage_of(m);
-    struct overcommit_data data = {u.logical_bytes, all_resident_bytes(m), 0, 0};
+    struct overcommit_data data = {.logical_bytes = u.logical_bytes, .resident_bytes = all_resident_bytes(m)};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
-        data.cold_bytes += store_cold_memory(group_store(node_group(m->node, i)));
-        data.garbage_bytes += store_garbage_bytes(group_store(node_group(m->node, i)));
+        const struct store *store = group_store(node_group(m->node, i));
+        struct store_footprint footprint;
+
+        store_footprint(store, &footprint);
+        data.cold_bytes += store_cold_memory(store);
+        data.garbage_bytes += store_garbage_bytes(store);
+        data.deleted_bytes += footprint.deleted_bytes;
     }
     (void)measure_groups(m);
     m->overcommit = overcommit_measure(m, data, min_u64(node_config(m->node)->maxmemory_default, mappable_data(m, &u)));

@@ -14,7 +14,7 @@
 #define IDLE_GROUP_BYTES ((uint64_t)64 * 1024)
 
 /* Buffers that will be freed keep the data from growing, but no key is evicted for them. The memory of deleted values
- * counts as free: a large write takes it over, or waits for it. */
+ * counts as free: a large write takes it over, or waits for it. A snapshot that still keeps it gives way. */
 struct overcommit overcommit_measure(const struct node_memory *m, struct overcommit_data data, uint64_t safe_bytes)
 {
     const uint64_t margin = max_u64(m->budget.bytes / 16, min_u64(MARGIN_BYTES, m->budget.bytes / 4));
@@ -25,7 +25,8 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
     const uint64_t held = m->held_bytes + data.cold_bytes;
     const uint64_t real = saturating_sub(held + saturating_sub(left, margin), lacking);
     /* Copies of a collection share their memory only until they change, or until a snapshot is loaded. */
-    const uint64_t overhead = saturating_sub(max_u64(held, data.resident_bytes), data.logical_bytes);
+    const uint64_t live = max_u64(saturating_sub(held, data.deleted_bytes), data.resident_bytes);
+    const uint64_t overhead = saturating_sub(live, data.logical_bytes);
     const uint64_t fits = memory_budget_fitting(real, data.logical_bytes, overhead);
     const uint64_t most = max_u64(fits, safe_bytes), grace = margin / GRACE_PART;
 

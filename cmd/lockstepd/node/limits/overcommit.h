@@ -14,6 +14,7 @@ struct overcommit_data {
     uint64_t resident_bytes; /* store_resident_memory */
     uint64_t cold_bytes;     /* the part of logical_bytes that this node has spilled */
     uint64_t garbage_bytes;  /* store_garbage_bytes */
+    uint64_t deleted_bytes;  /* store_footprint.deleted_bytes */
 };
 
 /* node_memory embeds this struct. Public, read only. */
