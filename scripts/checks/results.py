@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 COUNTS = re.compile(r"^(\d+) passed, (\d+) failed$", re.M)
 NOTE = re.compile(r"^(?:skipped: |retried: \d+ x ).*", re.M)
-REASON = re.compile(r"^FAIL|^not ok|\*\*\*(Failed|Timeout|Exception)|:[FE]:|error:|warning:|Sanitizer|Assertion|FAILED"
+REASON = re.compile(r"^FAIL|^not ok|\*\*\*(Failed|Timeout|Exception)|:[FE]:|error:|Sanitizer|Assertion|FAILED"
                     r"|VIOLATION|NOT ALWAYS CAUGHT|^MISSED|replay: build/sim ")  # sim_planted replays what it has caught
 REASON_LINES_MAX = 20
 
@@ -29,7 +29,8 @@ def read(log: str, status: int, seconds: int) -> Result:
     if status != 0 or passed == 0:
         failed = max(failed, 1)
     lines = log.splitlines()
-    reasons = ([line for line in lines if REASON.search(line)] or lines)[-REASON_LINES_MAX:] if failed else []
+    found = [line for line in lines if REASON.search(line)] or [line for line in lines if "warning:" in line] or lines
+    reasons = found[-REASON_LINES_MAX:] if failed else []
     return Result(passed, failed, seconds, list(dict.fromkeys(NOTE.findall(log))), [line[:300] for line in reasons])
 
 

@@ -86,7 +86,7 @@ class Runner(unittest.TestCase):
         self.expect_run("", "a")
 
     def test_a_failure_stops_only_what_depends_on_it_and_is_repeated_at_the_end(self) -> None:
-        self.table = [row("build", "echo error: broken; echo more; false"), row("user", more="after='build'"),
+        self.table = [row("build", "echo error: broken; echo warning: x; false"), row("user", more="after='build'"),
                       row("counts", "echo 3 passed, 2 failed"), row("empty", "echo 0 passed, 0 failed"), row("a")]
         self.expect_run("build counts empty a", status=1)
         self.assertIn("what failed:\n--- build\nerror: broken\nlog: build/check-logs/build.failed.log\n", self.output)
