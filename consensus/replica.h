@@ -525,8 +525,16 @@ struct replica_loading_info {
 bool replica_is_loading(const struct replica *replica);
 /* True while the replica reads the snapshot that it starts from, if that file has less than 4 MiB. */
 bool replica_loads_small_snapshot(const struct replica *replica);
-/* Returns about the size of the dataset that the start is loading, and at least 1. Returns 0 if it loads none. */
-uint64_t replica_restoring_bytes(const struct replica *replica);
+/* The snapshot that a replica starts from. All zeros until its file is open. */
+struct replica_restoring {
+    uint64_t bytes;     /* about the size of the dataset */
+    uint64_t fed_bytes; /* the part that is loaded */
+    uint64_t time_ms;   /* its cluster time */
+};
+/* Returns false, and zeros, if the replica is not loading that snapshot. */
+bool replica_restoring(const struct replica *replica, struct replica_restoring *restoring);
+/* Pauses or resumes the loading of that snapshot, if there is one. */
+void replica_restore_pause(struct replica *replica, bool is_paused);
 void replica_loading_info(const struct replica *replica, struct replica_loading_info *info);
 
 /* Information */

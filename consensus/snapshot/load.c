@@ -36,6 +36,7 @@ struct replica_load {
     bool file_good; /* the reader has found the whole file good */
     bool finished;  /* `done` was called */
     bool closing;
+    bool is_paused;
     uint64_t start_us, fed_bytes;
     struct env_timer timer;
 
@@ -215,7 +216,7 @@ static void go_on_here(struct replica_load *load)
 
 static void go_on(struct replica_load *load)
 {
-    if (load->load == NULL || load->finished || load->step < STEP_FEED) {
+    if (load->load == NULL || load->finished || load->step < STEP_FEED || load->is_paused) {
         return;
     }
     if (load->config.off_loop) {
@@ -338,9 +339,20 @@ void replica_load_close(struct replica_load *load)
     }
 }
 
-uint64_t replica_load_payload_bytes(const struct replica_load *load)
+void replica_load_pause(struct replica_load *load, bool is_paused)
 {
-    return load->end != NULL ? load->end->payload_bytes : 0;
+    if (load->is_paused && !is_paused && load->step >= STEP_FEED) {
+        load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
+    }
+    load->is_paused = is_paused;
+}
+
+struct replica_restoring replica_load_size(const struct replica_load *load)
+{
+    if (load->end == NULL) {
+        return (struct replica_restoring){0};
+    }
+    return (struct replica_restoring){load->end->payload_bytes, load->fed_bytes, load->meta->cluster_time_ms};
 }
 
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info)

@@ -44,8 +44,10 @@ bool replica_load_needs_memory(const struct replica_load *load);
 void replica_load_displace(struct replica_load *load);
 /* Close the load, which may be NULL, at any time, even inside `done`. A dataset not passed to `done` is dropped. */
 void replica_load_close(struct replica_load *load);
-/* Returns the size of the stream, or 0 until the file is open. */
-uint64_t replica_load_payload_bytes(const struct replica_load *load);
+/* A paused load begins no further slice. */
+void replica_load_pause(struct replica_load *load, bool is_paused);
+/* Returns zeros until the file is open. */
+struct replica_restoring replica_load_size(const struct replica_load *load);
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info);
 
 #endif

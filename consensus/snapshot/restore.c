@@ -196,9 +196,18 @@ bool replica_is_loading(const struct replica *r)
     return r->restore.loading || r->floor.is_copying || r->replay.running;
 }
 
-uint64_t replica_restoring_bytes(const struct replica *r)
+bool replica_restoring(const struct replica *r, struct replica_restoring *restoring)
 {
-    return r->restore.load != NULL ? replica_load_payload_bytes(r->restore.load) + 1 : 0;
+    *restoring = r->restore.load != NULL ? replica_load_size(r->restore.load) : (struct replica_restoring){0};
+    return r->restore.load != NULL;
+}
+
+void replica_restore_pause(struct replica *r, bool is_paused)
+{
+    if (r->restore.load != NULL) {
+        replica_load_pause(r->restore.load, is_paused);
+        r->restore.logged_us = is_paused ? replica_now_us(r) : r->restore.logged_us;
+    }
 }
 
 bool replica_loads_small_snapshot(const struct replica *r)

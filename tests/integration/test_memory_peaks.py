@@ -2,7 +2,9 @@
 are real, so the system ends a node that passes its own."""
 
 import contextlib
+import os
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
@@ -13,6 +15,7 @@ from test_memory_account import TIMEOUT_S, account, limited
 from test_memory_outgrown import need_killing_limits
 from test_memory_overcommit import OVERCOMMIT
 from test_memory_traffic import applied, await_catching_up, place_leaders
+from test_spares import wait_log
 
 VALUE_BYTES = 60000
 
@@ -48,14 +51,23 @@ def newest_snapshot(node: Node, group: str) -> int:
     return max((index for index, *_ in node.call("LOCKSTEP", "SNAPSHOT", "LIST", "GROUP", group)), default=0)
 
 
+def crash_without_later_snapshots(node: Node, folder: str, index: int) -> None:
+    """Leaves the files as if the node had crashed before the group finished a snapshot after that index."""
+    node.kill()
+    for path in Path(node.dir, folder).glob("snapshot-*"):
+        if int(path.name.split("-")[1], 16) > index:
+            os.remove(path)
+
+
 def expect_restart(node: Node, peak_index: int) -> None:
     """The snapshot of group `a` at that index leads through its peak, and `b` has grown since."""
     node.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "b")
     wait_for(lambda: newest_snapshot(node, "a") > peak_index, what="a snapshot after the peak")
     n_keys = node.call("DBSIZE")
-    node.kill()
-    node.start()
-    wait_for(lambda: node.once("DBSIZE") == n_keys, what="all keys", check=node.check_alive)
+    for keeps_snapshot in (True, False):
+        crash_without_later_snapshots(node, "group-2", 1 << 63 if keeps_snapshot else peak_index)
+        node.start()
+        wait_for(lambda: node.once("DBSIZE") == n_keys, what="all keys", check=node.check_alive)
 
 
 @test
@@ -143,6 +155,31 @@ def a_follower_that_was_down_passes_the_peak_of_one_group_before_another_takes_t
         leader.call("SETRANGE", "eu:large", 150 * MIB, "x")
         leader.call("DEL", "eu:large")
         fill(leader, "b", 150)
+
+
+@test
+def a_snapshot_that_does_not_fit_yet_waits_for_a_group_without_a_majority() -> None:
+    need_killing_limits()
+    cluster = Cluster(3, regions=["eu"], flags=[*OVERCOMMIT, "--snapshot-rate", "0"])
+    with memory_cgroups([256] * 3) as wrapper, limited(cluster, wrapper):
+        run("group", "add", "b", "eu", "--addr", addr(cluster))
+        run("prefix", "give", "b:", "b", "--addr", addr(cluster))
+        place_leaders(cluster, [1, 1])
+        first, *others = cluster.nodes
+        keys = fill(first, "eu", 190)
+        peak_index, *_ = first.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "eu")
+        first.call("DEL", *keys[len(keys) // 3:])
+        fill(first, "b", 120)
+        first.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "b")
+        n_keys = first.call("DBSIZE")
+        crash_without_later_snapshots(first, "group-1", peak_index)
+        for node in others:
+            node.kill()
+        first.start()
+        wait_log(first, "b: the snapshot does not fit until group eu has caught up")
+        for node in others:
+            node.start()
+        wait_for(lambda: first.once("DBSIZE") == n_keys, what="all keys", check=first.check_alive)
 
 
 @test

@@ -31,6 +31,7 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/limits/growth_notices.h"
 #include "cmd/lockstepd/node/limits/restart_peaks.h"
+#include "cmd/lockstepd/node/limits/start_order.h"
 #include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
@@ -69,6 +70,7 @@ struct node {
     struct node_memory memory;
     struct growth_notices notices;
     struct restart_peaks peaks;
+    struct start_order start_order;
     uint64_t start_ms;
     uint64_t delay_until_ms; /* 0: the loop has not run yet */
     bool accepts_clients;
@@ -254,6 +256,7 @@ static void iteration_end_cb(uv_prepare_t *handle)
     node_memory_iteration_end(&node->memory);
     growth_notices_advance(&node->notices, node, &node->memory);
     restart_peaks_advance(&node->peaks, node, &node->memory);
+    start_order_advance(&node->start_order, node, &node->memory);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }

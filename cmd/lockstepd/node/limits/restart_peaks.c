@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/node/limits/restart_peaks.h"
 
 #include "base/number.h"
-#include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/growth.h"
@@ -17,12 +16,6 @@
 /* The pauses after a request whose snapshot the writes have outrun, and after one that has failed otherwise. */
 #define RETRY_SOON_US 1000000u
 #define RETRY_US 30000000u
-/* While they are ahead of a starting group, the others may together add this part of the memory. */
-#define AHEAD_PART 8u
-/* No group waits for one that has applied nothing for this many election timeouts. */
-#define IDLE_TIMEOUTS 2u
-
-/* --- Snapshots after a peak --------------------------------------------------------------------------------------- */
 
 static void taken_cb(struct replica_snapshot_request *request, enum replica_status status,
                      const struct replica_snapshot_info *info)
@@ -85,71 +78,6 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
     }
 }
 
-/* --- Entries during a start --------------------------------------------------------------------------------------- */
-
-/* True if the group has not caught up since the start, and is on its way. */
-static bool is_starting(struct restart_peak *p, struct group *group)
-{
-    const struct replica *replica = group_replica(group);
-
-    p->has_started = p->has_started || group_is_retired(group) || group_is_current(group);
-    if (p->has_started) {
-        return false;
-    }
-    if (p->progress_us == 0 || p->applied != replica_applied(replica) || replica_restoring_bytes(replica) != 0 ||
-        executor_store_is_busy(group_executor(group))) {
-        p->applied = replica_applied(replica);
-        p->progress_us = group_now_us(group);
-    }
-    return group_now_us(group) - p->progress_us < (uint64_t)IDLE_TIMEOUTS * replica_election_timeout_ms(replica) * 1000;
-}
-
-/* Returns what the groups leave of the limit of the data, with the datasets that are being loaded, or 0 if none is. A
- * tiered node spills while it loads. */
-static uint64_t left_beside_loads(const struct restart_peaks *peaks, struct node *node,
-                                  const struct node_memory *memory)
-{
-    uint64_t bytes = 0, loading = 0;
-
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        bytes += peaks->groups[i].now_bytes;
-        loading += replica_restoring_bytes(group_replica(node_group(node, i)));
-    }
-    bytes += memory->tiering.capacity_bytes == 0 ? loading : 0;
-    return loading != 0 ? saturating_sub(memory->members.own.bytes * memory->budget.n_groups, bytes) : 0;
-}
-
-/* Keeps the starting groups from growing far ahead of the earliest, whose peak may be yet to come. They need not wait
- * for a long load while they fit beside it. A group that has caught up is never paused. */
-static void order_entries(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
-{
-    const unsigned n = node_groups(node);
-    const uint64_t ahead = memory->budget.bytes / AHEAD_PART / (n - 1), left = left_beside_loads(peaks, node, memory);
-    uint64_t earliest_ms = UINT64_MAX;
-    unsigned earliest = n;
-
-    for (unsigned i = 0; i < n; i++) {
-        struct group *group = node_group(node, i);
-        if (is_starting(&peaks->groups[i], group) && store_time_ms(group_store(group)) < earliest_ms) {
-            earliest_ms = store_time_ms(group_store(group)); /* 0 until its snapshot is loaded */
-            earliest = i;
-        }
-    }
-    for (unsigned i = 0; i < n; i++) {
-        struct restart_peak *p = &peaks->groups[i];
-        struct group *group = node_group(node, i);
-        const bool goes_on = earliest == n || i == earliest || p->has_started;
-
-        if (replica_restoring_bytes(group_replica(group)) != 0) {
-            p->base_bytes = UINT64_MAX;
-        } else if (goes_on || p->base_bytes == UINT64_MAX) {
-            p->base_bytes = p->now_bytes;
-        }
-        const uint64_t own = saturating_sub(ahead, saturating_sub(p->now_bytes, p->base_bytes));
-        executor_limit_entries(group_executor(group), goes_on ? UINT64_MAX : max_u64(own, left));
-    }
-}
-
 void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
 {
     if (node_groups(node) == 1) {
@@ -163,5 +91,4 @@ void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const
         p->next_bytes = max_u64(p->next_bytes, p->now_bytes);
     }
     request_snapshots(peaks, node, memory->start_free_bytes);
-    order_entries(peaks, node, memory);
 }
