@@ -90,7 +90,7 @@ static void hand_over(const struct starting_group *s, struct group *group)
 
 /* Lets the group go on until it has added its part of the memory since it was last not ahead. A load also waits for
  * memory that an earlier group has deleted, but not freed yet. */
-static void pace(struct starting_group *s, const struct position *p, bool is_ahead, struct node_memory *memory)
+static void limit_group(struct starting_group *s, const struct position *p, bool is_ahead, struct node_memory *memory)
 {
     const uint64_t ahead_bytes = memory->budget.bytes / AHEAD_PART / (node_groups(memory->node) - 1);
     const struct store *store = group_store(p->group);
@@ -103,8 +103,8 @@ static void pace(struct starting_group *s, const struct position *p, bool is_ahe
         hand_over(s, p->group);
     }
     if (p->restoring.bytes != 0) {
-        replica_restore_pause(group_replica(p->group), p->is_blocked || p->restoring.bytes > left ||
-                                                           !account_lets_entry_grow(&memory->account));
+        replica_restore_pause(group_replica(p->group),
+                              p->is_blocked || p->restoring.bytes > left || !account_lets_entry_grow(&memory->account));
     }
 }
 
@@ -134,6 +134,6 @@ void start_order_advance(struct start_order *order, struct node *node, struct no
     const unsigned earliest = find_earliest(all, n, true);
     for (unsigned i = 0; i < n; i++) {
         const bool is_ahead = earliest != n && i != earliest && !order->groups[i].has_caught_up;
-        pace(&order->groups[i], &all[i], is_ahead, memory);
+        limit_group(&order->groups[i], &all[i], is_ahead, memory);
     }
 }
