@@ -137,6 +137,21 @@ def a_large_write_does_not_wait_for_good_for_a_region_that_is_down() -> None:
 
 
 @test
+def a_new_leader_asks_the_other_groups_before_it_takes_its_part() -> None:
+    """Its node may lack their latest writes."""
+    with three_regions() as cluster:
+        _, us, asia = cluster.nodes
+        us.kill()
+        asia.call("SETRANGE", "asia:first", 10 * MIB, "x")
+        wait_for(lambda: asia.group("asia")["applied"] == asia.group("asia")["last"], what="asia to apply its entries")
+        before = asia.group("asia")["applied"]
+        us.start()
+        wait_for(lambda: leads(us, "us") and us.once("STRLEN", "asia:first") > 0, what="us to lead, and to hear asia")
+        expect_equal(us.call("SETRANGE", "us:large", 40 * MIB, "x"), 40 * MIB + 1, "the length")
+        expect(asia.group("asia")["applied"] > before, "asia has acknowledged nothing")
+
+
+@test
 def a_group_whose_log_stalls_during_its_turn_does_not_stop_the_others() -> None:
     def pause(node: Node, region: str, ms: int) -> None:
         node.call("LOCKSTEP", "SNAPSHOT", "MARK", ms, "GROUP", region)  # it proposes nothing for so long

@@ -201,10 +201,9 @@ static bool lead(struct growth_notices *notices, const struct view *views, unsig
 
 /* --- Allowances --------------------------------------------------------------------------------------------------- */
 
-/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once. After a leader's first one, it rises
- * only with a notice: nothing else shows what the other groups have in flight. So that no write has to wait, it is
- * renewed when half of the present part is left, or in an idle group a quarter. The least part keeps a full cache
- * going. */
+/* Returns the allowance of group `i`, or 0 without overcommit. It falls at once. It rises only with a notice: nothing
+ * else shows what the other groups have in flight. So that no write has to wait, it is renewed when half of the present
+ * part is left, or in an idle group a quarter. The least part keeps a full cache going, and a new leader. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {
@@ -219,11 +218,13 @@ static uint64_t allow(struct notice_writer *w, const struct view *views, unsigne
     for (unsigned j = 0; j < n; j++) {
         taken += max_u64(j == i ? applied : views[j].bytes, has_notice(&views[j]) ? views[j].notice_bytes : 0);
     }
-    const uint64_t part = max_u64(saturating_sub(overcommit->resident_max, taken), 2 * overcommit->grace_bytes) / n;
+    const uint64_t least = 2 * overcommit->grace_bytes / n;
+    const uint64_t part = max_u64(saturating_sub(overcommit->resident_max, taken) / n, least);
     const uint64_t bytes = max_u64(applied, w->is_granted ? views[i].notice_bytes : 0) + part;
     const bool is_idle = views[i].bytes <= applied;
+    const uint64_t most = w->allowance_bytes != 0 ? w->allowance_bytes : w->is_granted ? bytes : applied + least;
 
-    w->allowance_bytes = w->allowance_bytes != 0 ? min_u64(w->allowance_bytes, bytes) : bytes;
+    w->allowance_bytes = min_u64(most, bytes);
     if (views[i].ticket == 0 && w->allowance_bytes < applied + part / (is_idle ? 4 : 2)) {
         w->renews = true;
     }

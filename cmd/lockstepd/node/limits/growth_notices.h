@@ -1,8 +1,8 @@
 /* With overcommit, each group may take all memory that is free (overcommit.h). The groups' leaders may be on different
  * nodes, so they must agree on which of them takes it.
  *
- * Without asking, a group may add an equal part of the free memory: its *allowance*. To add more, or to renew the
- * allowance, its leader takes these steps, while a write that needs more waits. All of them are settings, each in the
+ * Without asking, a group may add an equal part of the free memory: its *allowance*. To get or renew that, or to add
+ * more, its leader takes these steps, while a write that needs more waits. All of them are settings, each in the
  * log of the group that writes it.
  *
  * 1. The leader posts a *notice*: the size that its group will have, and a ticket above all tickets that it sees.
