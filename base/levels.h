@@ -114,6 +114,7 @@
 #define LEVEL_OWNED_DIGEST 12u  /* STORE_OWNED_COMMAND takes DIGEST. */
 #define LEVEL_ALTER_EVICTS 12u  /* STORE_ALTER_FITS_COMMAND allows for eviction. */
 #define LEVEL_NOTICES 12u       /* Leaders acknowledge the notices of other groups (limits/growth_notices.h). */
+#define LEVEL_PEAKS 12u         /* An entry says how much memory its commands took in the speculation. */
 #define LEVEL_TENANTS 12u       /* Scripts and idempotency records are charged to tenants (store/tenants.h). */
 
 #endif

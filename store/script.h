@@ -133,6 +133,8 @@ struct store_speculation {
 void store_speculation_begin(struct store_scripts *scripts, const struct store_speculation *speculation);
 /* Returns what the requests that will be logged have added so far. */
 struct store_added store_speculation_growth(const struct store_scripts *scripts);
+/* Returns the most memory that one command of the last speculation has taken, with its working memory. */
+uint64_t store_speculation_peak(const struct store_scripts *scripts);
 /* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_SPECULATION_LATER. The
  * first request gets that result only in a pipelined speculation. */
 enum store_speculation_result store_speculation_run(struct store_scripts *scripts, const struct store_request *request,

@@ -169,6 +169,9 @@ enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, 
 void store_entry_compress(void **data, size_t *len);
 /* Replaces the cluster time of a sealed entry. */
 void store_entry_set_time(void *data, uint64_t time_ms);
+/* Notes in a sealed entry that none of its commands takes more memory than `bytes`, so that replicas can free as much
+ * beforehand. The dataset does not depend on it. Does nothing below its feature level. */
+void store_entry_set_peak(void *data, uint64_t bytes);
 
 /* Checks an entry's version and structure completely. After STORE_OK, applying the entry can't fail. */
 enum store_status store_entry_check(const void *data, size_t len) __attribute__((warn_unused_result));

@@ -357,6 +357,7 @@ static void advance(struct store *store, const struct entry_header *entry, uint6
 static void note_level(struct store *store, const struct entry_header *entry)
 {
     store->running.level = entry->level;
+    store->running.peak = entry->peak;
     store->format_level = entry->level > store->format_level ? entry->level : store->format_level;
     store->running.has_mismatch = false;
     store->running.origin_ms = 0;

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/levels.h"
+#include "base/number.h"
 #include "base/swappable.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
@@ -321,6 +322,18 @@ void store_entry_set_time(void *data, uint64_t time_ms)
     entry_store64((uint8_t *)data + 8, time_ms);
 }
 
+void store_entry_set_peak(void *data, uint64_t bytes)
+{
+    uint8_t *entry = data;
+    const unsigned exponent = 61 - (unsigned)__builtin_clzll(bytes | 8);
+    uint8_t peak = (uint8_t)min_u64(4 * (uint64_t)exponent, ENTRY_PEAK_MAX);
+
+    while (peak < ENTRY_PEAK_MAX && entry_peak_bytes(peak) < bytes) {
+        peak++;
+    }
+    entry[3] = entry_header_load(entry).level >= LEVEL_PEAKS ? peak : 0;
+}
+
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len)
 {
@@ -336,7 +349,7 @@ enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, 
     memset(batch->data, 0, ENTRY_HEADER_BYTES);
     batch->data[0] = ENTRY_VERSION;
     batch->data[2] = (uint8_t)(level > 1 ? level : 0);
-    batch->data[3] = (uint8_t)(level >> 8);
+    batch->data[3] = 0;
     entry_store32(batch->data + 4, batch->count);
     store_entry_set_time(batch->data, time_ms);
     assert(store_entry_check(batch->data, bytes) == STORE_OK);

@@ -161,7 +161,8 @@ enum store_status store_entry_check(const void *data, size_t len)
     const bool is_part = (entry.flags & ENTRY_IS_PART) != 0;
     const unsigned of_whole = entry.level >= LEVEL_COMPRESSION ? ENTRY_IS_COMPRESSED : 0u;
     const unsigned known = ENTRY_HAS_REQUEST_IDS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : of_whole);
-    if ((entry.flags & ~known) != 0 || entry.level > STORE_LEVEL_MAX) {
+    if ((entry.flags & ~known) != 0 || entry.level > STORE_LEVEL_MAX ||
+        (entry.peak != 0 && entry.level < LEVEL_PEAKS)) {
         return STORE_VERSION;
     }
     if (entry.time_ms > INT64_MAX) {

@@ -20,6 +20,8 @@
 #define ENTRY_IS_COMPRESSED 8u
 /* The limit on the plain bytes of an entry's compressed arguments together, since compression can't pause. */
 #define ENTRY_COMPRESSIBLE_BYTES ((size_t)8 * 1024 * 1024)
+/* A higher entry_header.peak means no more than this one. */
+#define ENTRY_PEAK_MAX 200u
 
 #define RECORD_HEADER_BYTES 12u
 #define TRANSACTION_HEADER_BYTES 16u
@@ -39,7 +41,8 @@ enum record_kind { RECORD_COMMAND = 1, RECORD_TRANSACTION = 2 };
 struct entry_header {
     uint8_t version;
     uint8_t flags;
-    uint16_t level; /* the feature level; a stored 0 stands for 1 */
+    uint8_t level; /* the feature level; a stored 0 stands for 1 */
+    uint8_t peak;  /* see entry_peak_bytes */
     uint32_t count;
     uint64_t time_ms;
 };
@@ -139,12 +142,19 @@ static inline const uint8_t *record_commands(const uint8_t *record)
 uint8_t *record_rewrite(uint8_t *to, const uint8_t *record,
                         uint8_t *(*put)(void *ctx, uint8_t *to, const uint8_t *command), void *ctx);
 
+/* Returns the most memory that one command of an entry takes, or 0 if that was not measured. The lower two bits of
+ * `peak` are a mantissa, and the others an exponent. */
+static inline uint64_t entry_peak_bytes(uint8_t peak)
+{
+    return peak != 0 ? (uint64_t)(4 + peak % 4) << (peak < ENTRY_PEAK_MAX ? peak : ENTRY_PEAK_MAX) / 4 : 0;
+}
+
 static inline struct entry_header entry_header_load(const uint8_t *from)
 {
-    const uint16_t level = entry_load16(from + 2);
     return (struct entry_header){.version = from[0],
                                  .flags = from[1],
-                                 .level = level == 0 ? 1 : level,
+                                 .level = from[2] == 0 ? 1 : from[2],
+                                 .peak = from[3],
                                  .count = entry_load32(from + 4),
                                  .time_ms = entry_load64(from + 8)};
 }

@@ -108,6 +108,7 @@ struct store_running {
     unsigned level;               /* its feature level, which stays until the next entry; 0: there was none */
     uint64_t origin_ms;           /* see keyspace_deadline_after; 0, except during a batch across shards */
     struct dataset_totals before; /* the totals before the running entry */
+    uint8_t peak;                 /* entry_header.peak */
     uint64_t expected_bytes;      /* see store_expected_bytes */
     uint64_t held_bytes;          /* memory_bytes when the entry began */
     bool has_mismatch;            /* effects in the running entry did not match their logged checksum */

@@ -67,6 +67,11 @@ struct store_added store_speculation_growth(const struct store_scripts *s)
                        o->state.copied_resident)};
 }
 
+uint64_t store_speculation_peak(const struct store_scripts *s)
+{
+    return s->budget.largest_peak;
+}
+
 void budget_discard(struct store_scripts *s)
 {
     s->state.spoiled = s->budget.is_discarded = true;
@@ -168,6 +173,8 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);
     o->view.admits = NULL;
     o->reserve = NULL;
+    const uint64_t allocated = saturating_sub(memory_bytes(o->store->memory), o->allocated_before);
+    b->largest_peak = max_u64(b->largest_peak, max_u64(b->peak, allocated + b->working));
     if (!s->runs_plain && (o->state.changes != changes || o->source_bytes > 0)) {
         const uint64_t cells =
             o->state.changes != changes && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;

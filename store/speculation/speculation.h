@@ -33,6 +33,7 @@ struct budget {
     uint64_t working;               /* the running command's working memory */
     uint64_t peak_reserved, allocated_reserved; /* the command's peak and allocations when the host was last asked */
     uint64_t peak, peak_ahead; /* the running command's peak, and the largest peak of those that ran ahead */
+    uint64_t largest_peak;     /* the most memory that any command has taken */
     uint64_t needed;           /* the largest growth during the running request */
 };
 

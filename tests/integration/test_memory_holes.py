@@ -3,7 +3,7 @@ pipeline, or in a replay. The limits are real, so the system ends a node that pa
 
 import contextlib
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
@@ -14,11 +14,12 @@ from test_memory_limit import exchange
 from test_memory_outgrown import need_killing_limits
 
 DELETE_HASHES = ("DEL", *(f"h{i}" for i in range(1, 15)))
+DELETE_MOST = ("DEL", *(f"h{i}" for i in range(15) if i % 5))
 
 
 @contextlib.contextmanager
-def surviving(n_nodes: int = 1, mib: int = 256, ulimit: str = "") -> Iterator[tuple[Node, int]]:
-    """Gives the leader and its maxmemory. In the end, all nodes must have its keys, and again after a start."""
+def surviving_cluster(n_nodes: int, mib: int, ulimit: str = "", flags: Sequence[str] = ()) -> Iterator[Cluster]:
+    """In the end, all nodes must have the leader's keys, and again after a start."""
     def has_keys() -> bool:
         return all(node.once("DBSIZE") == n_keys for node in cluster.nodes)
 
@@ -27,15 +28,21 @@ def surviving(n_nodes: int = 1, mib: int = 256, ulimit: str = "") -> Iterator[tu
             node.check_alive()
 
     need_killing_limits()
-    with memory_cgroups([mib] * n_nodes) as wrapper, limited(Cluster(n_nodes), ulimit + wrapper) as cluster:
-        leader = cluster.leader()
-        leader.call("CONFIG", "SET", "snapshot-log-size", 0)
-        yield leader, int(leader.info("memory")["maxmemory"])
-        n_keys = leader.call("DBSIZE")
+    with memory_cgroups([mib] * n_nodes) as wrapper, limited(Cluster(n_nodes, flags=flags), ulimit + wrapper) as cluster:
+        cluster.leader().call("CONFIG", "SET", "snapshot-log-size", 0)
+        yield cluster
+        n_keys = cluster.leader().call("DBSIZE")
         wait_for(has_keys, what="all keys", check=check_alive)
         cluster.kill_all()
         cluster.start()
         wait_for(has_keys, what="all keys after the start", check=check_alive)
+
+
+@contextlib.contextmanager
+def surviving(n_nodes: int = 1, mib: int = 256, ulimit: str = "") -> Iterator[tuple[Node, int]]:
+    """Gives the leader of such a cluster, and its maxmemory."""
+    with surviving_cluster(n_nodes, mib, ulimit) as cluster:
+        yield cluster.leader(), int(cluster.leader().info("memory")["maxmemory"])
 
 
 def execute(node: Node, commands: list[Command]) -> None:
@@ -111,3 +118,38 @@ def a_large_write_gets_the_holes_of_a_collection_that_a_snapshot_is_writing() ->
     with surviving(mib=512) as (leader, limit):
         interleave_hashes(leader, .93 * limit)
         execute(leader, [DELETE_HASHES, ("BGSAVE",), large(.8 * limit)])
+
+
+def begin_snapshot(node: Node) -> None:
+    node.call("BGSAVE")
+    wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "1", what="the snapshot")
+
+
+@test
+def a_copy_gets_the_memory_of_deleted_collections_that_the_snapshot_of_a_follower_keeps() -> None:
+    flags = ["--maxmemory", "4gb", "--snapshot-rate", "1mb", "--election-timeout-ms", "3000"]
+    with surviving_cluster(3, 256, flags=flags) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        leader.call("SETRANGE", "source", 70 * MIB, "x")
+        interleave_hashes(leader, 190 * MIB)
+        cluster.wait_converged()
+        begin_snapshot(follower)
+        follower.process.pause()
+        leader.call(*DELETE_MOST)
+        wait_for(lambda: leader.once("COPY", "source", "copy") == 1, what="the copy")
+        follower.process.resume()
+
+
+@test
+def a_snapshot_outlasts_a_small_result_of_a_large_collection() -> None:
+    """Its source says that the result may not fit beside the snapshot, but the leader has measured it."""
+    with surviving_cluster(1, 256, flags=["--maxmemory", "4gb", "--snapshot-rate", "1mb"]) as cluster:
+        node = cluster.leader()
+        execute(node, [("SADD", "large", *(f"{n}:{i:0500}" for i in range(1000))) for n in range(120)])
+        node.call("SADD", "small", f"0:{0:0500}")
+        interleave_hashes(node, 120 * MIB)
+        begin_snapshot(node)
+        execute(node, [DELETE_HASHES, ("SINTERSTORE", "result", "large", "small")])
+        node.call("CONFIG", "SET", "snapshot-rate", 0)
+        wait_for(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", what="the end of the snapshot")
+        expect_equal(node.info("persistence")["rdb_last_bgsave_status"], "ok", "the snapshot's result")

@@ -455,6 +455,58 @@ START_TEST(a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case)
 }
 END_TEST
 
+START_TEST(a_snapshot_gives_way_to_many_small_writes)
+{
+    struct store *store = filled(adds[0], KEYS, ELEMENTS);
+    struct process process = {store, held(store) + MIB, 0};
+    struct store_snapshot *snapshot = store_snapshot_begin(store, 64 * MIB);
+
+    store_set_spare(store, &(struct store_spare){spare_cb, &process});
+    delete_most(store, KEYS);
+    for (unsigned i = 0; i < 200; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "SETRANGE medium:%u 20000 x", i);
+        tell(store, line);
+        ck_assert_uint_lt(held(store), process.most + MIB);
+    }
+    store_snapshot_end(snapshot);
+    store_free(store);
+}
+END_TEST
+
+/* The entry says that the copy is large, that it is small, or nothing. */
+START_TEST(a_snapshot_gives_way_to_the_peak_that_the_leader_has_measured)
+{
+    static const uint64_t peaks[] = {8 * MIB, 1000, 0};
+    struct store *store = filled(adds[0], KEYS, ELEMENTS);
+
+    tell(store, "SETRANGE source 8388608 x");
+    struct process process = {store, held(store) + 4 * MIB, 0};
+    struct store_snapshot *snapshot = store_snapshot_begin(store, 64 * MIB);
+    store_set_spare(store, &(struct store_spare){spare_cb, &process});
+    delete_most(store, KEYS);
+    ck_assert(!store->local.cut->failed);
+
+    const struct iovec argv[] = {arg_of("COPY"), arg_of("source"), arg_of("copy")};
+    const struct store_request copy = {.command = store_command_find("COPY", 4), .argv = argv, .argc = 3};
+    struct store_batch batch;
+    struct iovec entry;
+    store_batch_init(&batch, MIB);
+    ck_assert_int_eq(store_batch_add_request(&batch, &copy), STORE_OK);
+    ck_assert_int_eq(store_batch_seal(&batch, store_time_ms(store), STORE_LEVEL_MAX, &entry.iov_base, &entry.iov_len),
+                     STORE_OK);
+    if (peaks[_i] != 0) {
+        store_entry_set_peak(entry.iov_base, peaks[_i]);
+    }
+    ck_assert_int_eq(store_entry_check(entry.iov_base, entry.iov_len), STORE_OK);
+    store_apply(store, entry.iov_base, entry.iov_len, NULL);
+    ck_assert_int_eq(store->local.cut->failed, peaks[_i] != 1000);
+    free(entry.iov_base);
+    store_snapshot_end(snapshot);
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("compaction");
@@ -470,6 +522,8 @@ int main(void)
                         sizeof changes / sizeof *changes);
     tcase_add_loop_test(tests, a_write_compacts_first_only_if_it_would_not_fit_beside_the_holes, 0, n);
     tcase_add_loop_test(tests, a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case, 0, 2);
+    tcase_add_test(tests, a_snapshot_gives_way_to_many_small_writes);
+    tcase_add_loop_test(tests, a_snapshot_gives_way_to_the_peak_that_the_leader_has_measured, 0, 3);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
     tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);

@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "store/commands/call.h"
+#include "store/entry/format.h"
 #include "store/growth.h"
 #include "store/keyspace/state.h"
 
@@ -65,9 +66,9 @@ static void add_source_cb(void *ctx, struct iovec name, unsigned use)
     sources->bytes += key != NULL ? key_value_bytes(key) : 0;
 }
 
-/* Estimates of the memory that a command takes. The dataset does not depend on them. */
+/* The memory that a command takes. The dataset does not depend on these estimates. */
 struct need {
-    uint64_t likely_bytes; /* without guesses, and without worst cases that seldom come true */
+    uint64_t likely_bytes; /* without worst cases that seldom come true */
     uint64_t most_bytes;
 };
 
@@ -81,6 +82,17 @@ static uint64_t categories_of(const struct store_call *call)
     return command != NULL ? command->categories : 0;
 }
 
+/* For a command without a bound, if the entry does not say what it takes. */
+static uint64_t guess(const struct store_call *call)
+{
+    struct sources sources = {.store = call->store};
+    const bool has_pattern = !store_command_keys(call->command, call->argv, call->argc, add_source_cb, &sources) ||
+                             (categories_of(call) & CATEGORY_JSON) != 0;
+
+    return SOURCE_TIMES * sources.bytes +
+           (has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * possible_holes(call->store)) : 0);
+}
+
 static struct need estimate(const struct store_call *call)
 {
     const struct store *store = call->store;
@@ -88,21 +100,17 @@ static struct need estimate(const struct store_call *call)
     const struct store_request request = {
         .command = command, .argv = call->argv, .argc = call->argc, .database = store->selected};
     struct store_growth g = {.store = store, .is_tiered = store->local.tier != NULL, .is_next = true};
-    struct sources sources = {.store = store};
 
     if (command->growth == NULL && call->argc < SMALL_ARGUMENTS && call->argv[call->argc - 1].iov_len < SMALL_BYTES) {
         return (struct need){0};
     }
     store_growth_bound(&g, &request);
-    struct need need = {g.bytes + g.known_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
-    if (g.is_unbounded) {
-        const bool has_pattern = !store_command_keys(command, call->argv, call->argc, add_source_cb, &sources) ||
-                                 (categories_of(call) & CATEGORY_JSON) != 0;
-        need.most_bytes += SOURCE_TIMES * sources.bytes;
-        need.most_bytes +=
-            has_pattern ? min_u64(PATTERN_TIMES * sources.bytes, SPARE_PER_HOLE * possible_holes(store)) : 0;
-    }
-    return need;
+    /* The commands of a prepared batch were measured for an earlier entry. */
+    const uint64_t measured = store->running.call == NULL ? entry_peak_bytes(store->running.peak) : 0;
+    const uint64_t beyond = !g.is_unbounded ? 0 : measured != 0 ? measured : guess(call);
+    const uint64_t worst = g.loose_bytes + g.resident_bytes;
+
+    return (struct need){g.bytes + max_u64(g.known_bytes, min_u64(worst, measured)) + beyond, g.bytes + worst + beyond};
 }
 
 static bool is_spare(struct store *store, uint64_t bytes)
@@ -153,8 +161,7 @@ __attribute__((noinline)) static void free_memory(const struct store_call *call)
     if (buffers != 0 && !is_spare(store, need.most_bytes + buffers)) {
         compact(store);
     }
-    if (store->local.cut != NULL && need.likely_bytes >= HOLE_BYTES_MIN && !is_spare(store, need.likely_bytes) &&
-        is_pinned(store)) {
+    if (store->local.cut != NULL && !is_spare(store, need.likely_bytes) && is_pinned(store)) {
         view_give_up(store->local.cut);
         compact(store);
     }

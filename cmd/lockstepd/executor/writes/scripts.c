@@ -529,6 +529,8 @@ static void run_main(void *ctx)
         store_batch_seal(&effects, s->speculation.time_ms, s->speculation.level, &batch->effects,
                          &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
+    } else if (!batch->is_shared && batch->lane == NULL) {
+        store_entry_set_peak(batch->effects, store_speculation_peak(s->engine));
     }
 }
 
