@@ -417,6 +417,8 @@ void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t 
  * until no read grant is out and nothing is in flight, for at most two election timeouts. Returns REPLICA_OK if it has
  * begun; `changed` reports the outcome. */
 enum replica_status replica_transfer(struct replica *replica, uint64_t id) __attribute__((warn_unused_result));
+/* The same for a leader that may still be applying the entries of earlier terms. */
+enum replica_status replica_transfer_unready(struct replica *replica, uint64_t id) __attribute__((warn_unused_result));
 /* Like replica_transfer, for an operator, whose choice the successor respects (election/handover.h). */
 enum replica_status replica_transfer_by_operator(struct replica *replica, uint64_t id)
     __attribute__((warn_unused_result));
@@ -505,6 +507,8 @@ enum replica_status replica_snapshot_take(struct replica *replica, struct replic
     __attribute__((warn_unused_result));
 /* Cancel a request whose callback was not called yet. The snapshot itself continues. */
 void replica_snapshot_cancel(struct replica *replica, struct replica_snapshot_request *request);
+/* While `defers` is set, no snapshot begins, and requests wait. */
+void replica_snapshots_defer(struct replica *replica, bool defers);
 bool replica_snapshot_is_taken(const struct replica *replica); /* true while a snapshot is being taken */
 /* Change when snapshots are taken. */
 void replica_snapshot_configure(struct replica *replica, const struct replica_snapshot_config *config);

@@ -209,9 +209,14 @@ const struct replica_handover *replica_last_handover(const struct replica *r)
     return &r->transfer.handover;
 }
 
+static bool may_begin(const struct replica *r)
+{
+    return replica_is_ready(r) || replica_halted_index(r) != 0;
+}
+
 static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
 {
-    if (r->dead || !(replica_is_ready(r) || (replica_leads(r) && replica_halted_index(r) != 0))) {
+    if (r->dead || !replica_leads(r)) {
         return REPLICA_NOT_LEADER;
     }
     if (replica_transfer_target(r) != 0) {
@@ -240,10 +245,15 @@ static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
 
 enum replica_status replica_transfer(struct replica *r, uint64_t id)
 {
+    return may_begin(r) ? begin(r, id, false) : REPLICA_NOT_LEADER;
+}
+
+enum replica_status replica_transfer_unready(struct replica *r, uint64_t id)
+{
     return begin(r, id, false);
 }
 
 enum replica_status replica_transfer_by_operator(struct replica *r, uint64_t id)
 {
-    return begin(r, id, true);
+    return may_begin(r) ? begin(r, id, true) : REPLICA_NOT_LEADER;
 }

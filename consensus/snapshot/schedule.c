@@ -117,7 +117,8 @@ static uint64_t age_us_due(const struct replica *r)
 static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
 {
     if (r->snapshots.dir == NULL || replica_snapshot_is_taken(r) || replica_snapshots_are_current(r) ||
-        r->snapshots.configuration.index == 0 || replica_quarantine_applies(r) || replica_lacks_dataset(r)) {
+        r->snapshots.configuration.index == 0 || replica_quarantine_applies(r) || replica_lacks_dataset(r) ||
+        r->schedule.defers) {
         return (struct snapshot_need){0};
     }
     /* A mass expiry can outrun a snapshot. The next one is much smaller, and need not wait. */
@@ -129,6 +130,11 @@ static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
                                   .log_bytes_due = log_bytes_due(r),
                                   .age_us = now_us - replica_take_last_us(r),
                                   .age_us_due = age_us_due(r)};
+}
+
+void replica_snapshots_defer(struct replica *r, bool defers)
+{
+    r->schedule.defers = defers;
 }
 
 static bool is_due(const struct snapshot_need *need)

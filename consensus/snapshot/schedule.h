@@ -25,6 +25,7 @@ struct replica_schedule {
     enum snapshot_permit permit;      /* the permit that the leader has sent, or this leader has decided */
     bool due;                         /* a snapshot is due, by the log's size or by age, and has not begun */
     uint64_t due_us;                  /* when it became due */
+    bool defers;                      /* replica_snapshots_defer */
     bool was_put_off;                 /* the due snapshot waits for another member's */
     bool begun;                       /* a snapshot has begun, and no heartbeat response has reported it yet */
     uint64_t put_off, overdue;        /* snapshots that waited for a permit, or began without one */

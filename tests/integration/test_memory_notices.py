@@ -191,7 +191,7 @@ def a_write_that_arrives_before_the_deletion_that_made_room_for_it_waits() -> No
         us.call("SETRANGE", "us:large", LARGE, "x")
         eu.process.pause()  # only that node can send the deletion
         cluster.heal()
-        wait_log(asia, "a group waits for memory")
+        wait_log(asia, "a write waits for memory")
         eu.process.resume()
         wait_applied(cluster)
 

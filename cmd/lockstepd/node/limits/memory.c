@@ -127,7 +127,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     m->account = (struct account){
         .measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m, .fatal_bytes = m->budget.bytes};
     tick_account(m, 0);
-    m->start_free_bytes = m->budget.bytes;
+    m->start_bytes = m->budget.bytes;
     c->account = &m->account;
     c->windows = &m->windows;
     find_own_bound(m);
@@ -512,6 +512,11 @@ uint64_t node_memory_calm(const struct node_memory *m)
     return min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 }
 
+uint64_t node_memory_start_free(const struct node_memory *m)
+{
+    return max_u64(saturating_sub(m->start_bytes, all_resident_bytes(m)), m->budget.bytes / START_FREE_PART);
+}
+
 void node_memory_enforce(struct node_memory *m)
 {
     set_default(m);
@@ -664,8 +669,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     }
     tick_account(m, work_bytes(m));
     limit_traffic(m);
-    m->start_free_bytes =
-        max_u64(saturating_sub(m->account.fatal_bytes, m->idle_bytes + used_bytes), m->budget.bytes / START_FREE_PART);
+    m->start_bytes = saturating_sub(m->account.fatal_bytes + all_resident_bytes(m), m->idle_bytes + used_bytes);
     node_memory_enforce(m);
     if (node_server(m->node) != NULL && client_limits_stats(m).memory > node_config(m->node)->maxmemory_clients_most) {
         server_check_memory(node_server(m->node)); /* an entry may need the memory of clients that keep still */

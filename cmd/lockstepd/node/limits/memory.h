@@ -23,7 +23,7 @@ struct node_memory {
     struct tiering tiering;
     struct node_buffers buffers;
     struct overcommit overcommit;
-    uint64_t start_free_bytes; /* what the datasets would leave free if they were loaded anew */
+    uint64_t start_bytes; /* the most resident data that would fit if the datasets were loaded anew */
     /* private */
     struct node *node;
     struct replica_windows windows;
@@ -72,6 +72,8 @@ void node_memory_resize(struct node_memory *memory, uint64_t now_ms);
 bool node_memory_is_overcommitted(const struct node_memory *memory);
 /* Returns what the process uses while it has no large work. */
 uint64_t node_memory_calm(const struct node_memory *memory);
+/* Returns what the datasets would leave free if they were loaded anew. */
+uint64_t node_memory_start_free(const struct node_memory *memory);
 /* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
 void node_memory_enforce(struct node_memory *memory);
 /* Like node_memory_enforce, and also renews what the groups may hold while a command runs. */

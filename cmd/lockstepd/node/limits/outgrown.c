@@ -157,7 +157,7 @@ void outgrown_tick(struct node_memory *m)
     bool is_outgrown = bytes > voter_bytes(m) && (is_bound_learner(m) || is_killed_within(m, WARNING_MARGIN_BYTES));
 
     if (o->waits_since_ms != 0 && m->buffers.now_ms - o->waits_since_ms + 1 < WAIT_MS / 5) {
-        node_log(m->node, 2, "a group waits for memory that another may be about to free");
+        node_log(m->node, 2, "a write waits for memory that another group may be about to free");
     }
     o->fitting_bytes = is_outgrown ? min_u64(o->fitting_bytes, bytes) : bytes;
     for (unsigned i = 0; i < node_groups(m->node); i++) {

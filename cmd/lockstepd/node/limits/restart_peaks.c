@@ -78,6 +78,26 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
     }
 }
 
+/* While the peaks hardly fit, other groups begin no snapshot before the urgent ones have ended. A start would have to
+ * load it beside those peaks. */
+static void defer_snapshots(const struct restart_peaks *peaks, struct node *node, uint64_t free_bytes)
+{
+    uint64_t savings = 0;
+    bool is_pending = false;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        const struct restart_peak *p = &peaks->groups[i];
+        if (!replica_lacks_dataset(group_replica(node_group(node, i)))) {
+            savings += p->bytes - p->now_bytes;
+            is_pending = is_pending || p->is_pending;
+        }
+    }
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        replica_snapshots_defer(group_replica(node_group(node, i)),
+                                is_pending && !peaks->groups[i].is_pending && savings > free_bytes / 4 * 3);
+    }
+}
+
 void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const struct node_memory *memory)
 {
     if (node_groups(node) == 1) {
@@ -90,5 +110,7 @@ void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const
         p->bytes = max_u64(p->bytes, p->now_bytes);
         p->next_bytes = max_u64(p->next_bytes, p->now_bytes);
     }
-    request_snapshots(peaks, node, memory->start_free_bytes);
+    const uint64_t free_bytes = node_memory_start_free(memory);
+    request_snapshots(peaks, node, free_bytes);
+    defer_snapshots(peaks, node, free_bytes);
 }
