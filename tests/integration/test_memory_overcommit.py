@@ -158,6 +158,18 @@ def a_large_write_gets_the_memory_of_a_value_that_was_just_deleted() -> None:
 
 
 @test
+def a_large_write_gets_the_memory_that_the_transaction_before_it_has_used() -> None:
+    with small_cluster(1, OVERCOMMIT, regions=["eu"], mib=256) as cluster:
+        add_groups(cluster, "ab")
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            for n in range(10):
+                replies = client.pipeline([("MULTI",), ("SETRANGE", "a:x", 140 * MIB, "x"), ("DEL", "a:x"), ("EXEC",)])
+                expect_equal(replies[-1], [140 * MIB + 1, 1], f"the reply of transaction {n}")
+                expect_equal(client.once("SETRANGE", "b:x", 140 * MIB, "x"), 140 * MIB + 1, f"length {n}")
+                client.once("DEL", "b:x")
+
+
+@test
 def a_large_write_gets_the_memory_of_a_deleted_value_that_a_snapshot_keeps() -> None:
     """The snapshot is of the same group, or of another one."""
     def is_saving() -> bool:

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
-from harness import expect_equal, test
+from faults import ONLY_SNAPSHOTS, FaultyDisks
+from harness import expect, expect_equal, test
 from test_backup import addr, run
 from test_memory import MIB
 from test_memory_account import TIMEOUT_S, account, limited
@@ -21,15 +22,28 @@ VALUE_BYTES = 60000
 
 
 @contextlib.contextmanager
-def two_groups(flags: Sequence[str] = ()) -> Iterator[Node]:
-    """One node, whose groups `a` and `b` have prefixes of these names, beside its first group."""
+def with_groups(n_nodes: int, names: str, flags: Sequence[str]) -> Iterator[Cluster]:
+    """The first group is `eu`. The others have prefixes of their names. The first node leads all."""
     need_killing_limits()
-    cluster = Cluster(1, regions=["eu"], flags=list(flags))
-    with memory_cgroups([256]) as wrapper, limited(cluster, wrapper):
-        for group in "ab":
+    cluster = Cluster(n_nodes, regions=["eu"], flags=list(flags))
+    with memory_cgroups([256] * n_nodes) as wrapper, limited(cluster, wrapper):
+        for group in names:
             run("group", "add", group, "eu", "--addr", addr(cluster))
             run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+        place_leaders(cluster, [1] * (len(names) + 1))
+        yield cluster
+
+
+@contextlib.contextmanager
+def two_groups(flags: Sequence[str] = ()) -> Iterator[Node]:
+    with with_groups(1, "ab", flags) as cluster:
         yield cluster.nodes[0]
+
+
+def add_noise(node: Node, group: str, mib: int) -> None:
+    """Adds data that takes as much in a snapshot."""
+    for n in range(mib):
+        node.call("SET", f"{group}:noise{n}", os.urandom(MIB))
 
 
 def fill(node: Node, group: str, mib: int) -> list[str]:
@@ -123,12 +137,7 @@ def a_group_whose_size_swings_takes_only_one_snapshot_for_that() -> None:
 def returning_follower(eu_mib: int) -> Iterator[tuple[Node, list[str]]]:
     """Gives the leader and the keys of its group `eu`, which a follower has in its snapshot. That follower is down until
     the end, and must then catch up."""
-    need_killing_limits()
-    cluster = Cluster(3, regions=["eu"], flags=[*OVERCOMMIT, "--snapshot-rate", "0"])
-    with memory_cgroups([256] * 3) as wrapper, limited(cluster, wrapper):
-        run("group", "add", "b", "eu", "--addr", addr(cluster))
-        run("prefix", "give", "b:", "b", "--addr", addr(cluster))
-        place_leaders(cluster, [1, 1])
+    with with_groups(3, "b", [*OVERCOMMIT, "--snapshot-rate", "0"]) as cluster:
         leader, _, follower = cluster.nodes
         keys = fill(leader, "eu", eu_mib)
         await_catching_up(follower, leader)
@@ -159,12 +168,7 @@ def a_follower_that_was_down_passes_the_peak_of_one_group_before_another_takes_t
 
 @test
 def a_snapshot_that_does_not_fit_yet_waits_for_a_group_without_a_majority() -> None:
-    need_killing_limits()
-    cluster = Cluster(3, regions=["eu"], flags=[*OVERCOMMIT, "--snapshot-rate", "0"])
-    with memory_cgroups([256] * 3) as wrapper, limited(cluster, wrapper):
-        run("group", "add", "b", "eu", "--addr", addr(cluster))
-        run("prefix", "give", "b:", "b", "--addr", addr(cluster))
-        place_leaders(cluster, [1, 1])
+    with with_groups(3, "b", [*OVERCOMMIT, "--snapshot-rate", "0"]) as cluster:
         first, *others = cluster.nodes
         keys = fill(first, "eu", 190)
         peak_index, *_ = first.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "eu")
@@ -180,6 +184,43 @@ def a_snapshot_that_does_not_fit_yet_waits_for_a_group_without_a_majority() -> N
         for node in others:
             node.start()
         wait_for(lambda: first.once("DBSIZE") == n_keys, what="all keys", check=first.check_alive)
+
+
+@test
+def no_snapshot_is_taken_that_would_not_fit_beside_the_peak_of_another_group() -> None:
+    with with_groups(1, "ab", [*OVERCOMMIT, "--snapshot-rate", "0"]) as cluster:
+        node, disks = cluster.nodes[0], FaultyDisks(cluster)
+        disks.restart(node)
+        wait_for(lambda: node.once("MGET", "a:none") and node.once("MGET", "b:none"), what="all groups")
+        add_noise(node, "a", 50)
+        before, *_ = node.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "a")
+        disks[node].set("WRITE_DELAY_US", 10_000)
+        with node.client(TIMEOUT_S) as client:
+            replies = client.pipeline([("MULTI",), ("SETRANGE", "a:large", 130 * MIB, "x"), ("DEL", "a:large"), ("EXEC",)])
+            expect_equal(replies[-1], [130 * MIB + 1, 1], "the transaction's reply")
+            client.call("SETRANGE", "b:large", 130 * MIB, "x")
+            client.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "b")
+        expect(newest_snapshot(node, "a") > before, "a start would replay the peak of a beside the snapshot of b")
+
+
+@test
+def a_leader_hands_over_while_its_replay_waits_for_another_group() -> None:
+    with with_groups(3, "b", ["--snapshot-rate", "0"]) as cluster:
+        leader, _, late = cluster.nodes
+        disks = FaultyDisks(cluster)
+        add_noise(leader, "eu", 40)
+        await_catching_up(late, leader)
+        late.call("SAVE")
+        fill(leader, "b", 60)
+        await_catching_up(late, leader)
+        late.stop()
+        disks[late].set("ONLY", ONLY_SNAPSHOTS)
+        disks[late].set("READ_DELAY_US", 500_000)
+        disks.start(late)
+        wait_for(lambda: leader.once("LOCKSTEP", "TRANSFER", late.id, "GROUP", "b"), what="the transfer")
+        wait_for(lambda: leader.once("SET", "b:after", 1), what="a write")
+        expect_equal(late.info("persistence")["loading"], "1", "whether eu still loads")
+        disks[late].heal()
 
 
 @test

@@ -565,8 +565,8 @@ static bool credit_is_stale(struct node_memory *m)
     return is_stale;
 }
 
-/* True if the data has changed much since overcommit was measured. A write that was running then has counted twice, and
- * deleted data may leave holes. */
+/* True if the data has changed much since overcommit was measured, or the work that was running then has ended. A write
+ * that was running has counted twice, and deleted data may leave holes. */
 static bool overcommit_is_stale(struct node_memory *m)
 {
     if (!node_memory_is_overcommitted(m)) {
@@ -574,7 +574,8 @@ static bool overcommit_is_stale(struct node_memory *m)
     }
     const uint64_t now = usage_of(m).logical_bytes, known = m->overcommit.logical_bytes;
 
-    return max_u64(now, known) - min_u64(now, known) > m->overcommit.grace_bytes;
+    return max_u64(now, known) - min_u64(now, known) > m->overcommit.grace_bytes ||
+           (m->overcommit.includes_work && !account_has_running_work(&m->account));
 }
 
 void node_memory_iteration_end(struct node_memory *m)

@@ -34,7 +34,8 @@ struct overcommit overcommit_measure(const struct node_memory *m, struct overcom
                                .logical_max = most,
                                .grace_bytes = grace,
                                .resident_max = data.resident_bytes + saturating_sub(most + grace, data.logical_bytes),
-                               .extra_bytes = saturating_sub(used + left - garbage, m->budget.bytes)};
+                               .extra_bytes = saturating_sub(used + left - garbage, m->budget.bytes),
+                               .includes_work = account_has_running_work(&m->account)};
 }
 
 /* A group may take all that is free: an equal part would refuse large writes that the operator's limit allows. Only

@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_OVERCOMMIT_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_OVERCOMMIT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct node_memory;
@@ -24,6 +25,7 @@ struct overcommit {
     uint64_t grace_bytes;   /* by how much they may pass it */
     uint64_t resident_max;  /* the most store_resident_memory of all groups, with the grace */
     uint64_t extra_bytes;   /* what the system can give beyond the budget */
+    bool includes_work;     /* a running command held memory at the measurement */
 };
 
 #define OVERCOMMIT_NONE ((struct overcommit){.logical_max = INT64_MAX, .resident_max = INT64_MAX})

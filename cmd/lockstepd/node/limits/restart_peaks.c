@@ -38,10 +38,10 @@ static void request_snapshot(struct restart_peak *p, struct group *group, uint64
     p->is_pending = p->result == REPLICA_OK;
 }
 
-/* Returns what a further snapshot of the group would save at a start. */
+/* Returns what a new snapshot of the group saves at a start. */
 static uint64_t saving_of(const struct restart_peak *p, struct group *group)
 {
-    return p->is_pending || replica_lacks_dataset(group_replica(group)) ? 0 : p->bytes - p->now_bytes;
+    return replica_lacks_dataset(group_replica(group)) ? 0 : p->bytes - p->now_bytes;
 }
 
 /* True if it is not too soon for another request. The peaks leave `left_bytes` of the memory. */
@@ -63,7 +63,7 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
     uint64_t savings = 0, sum = 0;
 
     for (unsigned i = 0; i < n; i++) {
-        savings += saving_of(&peaks->groups[i], node_group(node, i));
+        savings += peaks->groups[i].is_pending ? 0 : saving_of(&peaks->groups[i], node_group(node, i));
         sum += peaks->groups[i].bytes;
     }
     for (unsigned i = 0; i < n && savings > free_bytes / FREE_PART; i++) {
@@ -72,29 +72,29 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
         const uint64_t others = sum - p->bytes;
 
         p->others_bytes = min_u64(p->others_bytes, others);
-        if (saving_of(p, group) >= savings / n && may_ask(p, group, others, saturating_sub(free_bytes, savings))) {
+        if (!p->is_pending && saving_of(p, group) >= savings / n &&
+            may_ask(p, group, others, saturating_sub(free_bytes, savings))) {
             request_snapshot(p, group, others);
         }
     }
 }
 
-/* While the peaks hardly fit, other groups begin no snapshot before the urgent ones have ended. A start would have to
- * load it beside those peaks. */
+/* While the other groups' peaks hardly fit, a group begins no snapshot before the most urgent one has ended. A start
+ * would have to load it beside those peaks. */
 static void defer_snapshots(const struct restart_peaks *peaks, struct node *node, uint64_t free_bytes)
 {
-    uint64_t savings = 0;
-    bool is_pending = false;
+    const unsigned n = node_groups(node);
+    uint64_t savings[CONFIG_GROUPS_MAX], sum = 0;
+    unsigned first = n;
 
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        const struct restart_peak *p = &peaks->groups[i];
-        if (!replica_lacks_dataset(group_replica(node_group(node, i)))) {
-            savings += p->bytes - p->now_bytes;
-            is_pending = is_pending || p->is_pending;
-        }
+    for (unsigned i = 0; i < n; i++) {
+        savings[i] = saving_of(&peaks->groups[i], node_group(node, i));
+        sum += savings[i];
+        first = peaks->groups[i].is_pending && savings[i] > (first != n ? savings[first] : 0) ? i : first;
     }
-    for (unsigned i = 0; i < node_groups(node); i++) {
+    for (unsigned i = 0; i < n; i++) {
         replica_snapshots_defer(group_replica(node_group(node, i)),
-                                is_pending && !peaks->groups[i].is_pending && savings > free_bytes / 4 * 3);
+                                first != n && i != first && sum - savings[i] > free_bytes / 4 * 3);
     }
 }
 
