@@ -18,7 +18,7 @@
 /* A plain command with fewer arguments, and a last one of fewer bytes, needs no estimate. */
 #define SMALL_ARGUMENTS 8u
 #define SMALL_BYTES 65536u
-/* A command without a bound needs up to this many times the size of its keys, with its working memory. */
+/* A command without a bound is guessed to need this many times the size of its keys, with its working memory. */
 #define SOURCE_TIMES 4u
 /* A pattern or wildcard may multiply that, up to the limit of the data. The limit leaves a quarter of the memory free,
  * so such a command fits unless the holes are a large part of what is spare. */
