@@ -256,7 +256,9 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     const unsigned argv_capacity = store->local.argv_capacity;
     const struct store_request_reader requests = store->local.requests;
     struct expansion *expansion = store->running.expansion;
+    const uint8_t peak = store->running.peak;
 
+    store->running.peak = header.peak;
     store->running.expansion = NULL;
     store->local.argv = NULL;
     store->local.argv_capacity = 0;
@@ -274,6 +276,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     store->local.argv_capacity = argv_capacity;
     store->local.requests = requests;
     end_expansion(store, expansion);
+    store->running.peak = peak;
 }
 
 /* True if this group owns all keys of the record. Only called in a group with prefixes. */

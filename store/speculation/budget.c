@@ -166,6 +166,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     struct overlay *o = &s->overlay;
     struct budget *b = &s->budget;
     const uint64_t changes = o->state.changes, net_before = store_memory(o->store) - o->state.copied;
+    const uint64_t postings = overlay_indexes_growth(o);
     b->now = store_speculation_growth(s);
     b->working = b->peak = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
@@ -173,11 +174,13 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);
     o->view.admits = NULL;
     o->reserve = NULL;
+    const bool has_changed = o->state.changes != changes;
+    const uint64_t cells =
+        !s->runs_plain && has_changed && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;
     const uint64_t allocated = saturating_sub(memory_bytes(o->store->memory), o->allocated_before);
-    b->largest_peak = max_u64(b->largest_peak, max_u64(b->peak, allocated + b->working));
-    if (!s->runs_plain && (o->state.changes != changes || o->source_bytes > 0)) {
-        const uint64_t cells =
-            o->state.changes != changes && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;
+    const uint64_t beside = cells + saturating_sub(overlay_indexes_growth(o), postings);
+    b->largest_peak = max_u64(b->largest_peak, max_u64(b->peak, allocated + b->working) + beside);
+    if (!s->runs_plain && (has_changed || o->source_bytes > 0)) {
         o->state.elsewhere.bytes += cells;
         o->state.elsewhere.resident_bytes += cells;
         check_growth(s, row);

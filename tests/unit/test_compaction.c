@@ -500,7 +500,7 @@ START_TEST(a_snapshot_gives_way_to_the_peak_that_the_leader_has_measured)
     }
     ck_assert_int_eq(store_entry_check(entry.iov_base, entry.iov_len), STORE_OK);
     store_apply(store, entry.iov_base, entry.iov_len, NULL);
-    ck_assert_int_eq(store->local.cut->failed, peaks[_i] != 1000);
+    ck_assert_int_eq(store->local.cut->failed, peaks[_i] == 8 * MIB);
     free(entry.iov_base);
     store_snapshot_end(snapshot);
     store_free(store);

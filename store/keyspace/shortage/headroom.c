@@ -68,7 +68,7 @@ static void add_source_cb(void *ctx, struct iovec name, unsigned use)
 
 /* The memory that a command takes. The dataset does not depend on these estimates. */
 struct need {
-    uint64_t likely_bytes; /* without worst cases that seldom come true */
+    uint64_t likely_bytes; /* without guesses, and without worst cases that seldom come true */
     uint64_t most_bytes;
 };
 
@@ -105,12 +105,12 @@ static struct need estimate(const struct store_call *call)
         return (struct need){0};
     }
     store_growth_bound(&g, &request);
-    /* The commands of a prepared batch were measured for an earlier entry. */
-    const uint64_t measured = store->running.call == NULL ? entry_peak_bytes(store->running.peak) : 0;
-    const uint64_t beyond = !g.is_unbounded ? 0 : measured != 0 ? measured : guess(call);
-    const uint64_t worst = g.loose_bytes + g.resident_bytes;
-
-    return (struct need){g.bytes + max_u64(g.known_bytes, min_u64(worst, measured)) + beyond, g.bytes + worst + beyond};
+    const uint64_t measured = entry_peak_bytes(store->running.peak), worst = g.loose_bytes + g.resident_bytes;
+    if (g.is_unbounded) {
+        return (struct need){g.bytes + max_u64(g.known_bytes, measured),
+                             g.bytes + worst + (measured != 0 ? measured : guess(call))};
+    }
+    return (struct need){g.bytes + max_u64(g.known_bytes, min_u64(worst, measured)), g.bytes + worst};
 }
 
 static bool is_spare(struct store *store, uint64_t bytes)

@@ -109,6 +109,7 @@ bool participant_add_prepare(struct executor *ex, struct store_batch_id id, stru
                          &prepared.effects.iov_len) != STORE_OK) {
         return false;
     }
+    store_entry_set_peak(prepared.effects.iov_base, store_speculation_peak(s->engine));
     if (ex->config.settings.compresses) {
         store_entry_compress(&prepared.effects.iov_base, &prepared.effects.iov_len);
     }
