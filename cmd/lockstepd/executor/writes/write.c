@@ -142,6 +142,9 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     }
     request->write.is_measured = admitted.is_measured;
     request->write.growth = admitted.growth;
+    if (request->history.is_held_back && !batch_needs_speculation(request, in)) {
+        allowance_forget(ex, request); /* its worst case fits now, and is reserved */
+    }
     if (admitted.is_measured || writes_are_full(ex) ||
         !scheduler_passes(&ex->scheduler, request, admitted.growth.bytes)) {
         if (admitted.is_measured) {
