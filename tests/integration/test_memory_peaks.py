@@ -204,6 +204,26 @@ def no_snapshot_is_taken_that_would_not_fit_beside_the_peak_of_another_group() -
 
 
 @test
+def a_large_snapshot_also_waits_after_the_urgent_one_has_failed_but_a_small_one_does_not() -> None:
+    with with_groups(1, "ab", [*OVERCOMMIT, "--snapshot-rate", "0"]) as cluster:
+        node, disks = cluster.nodes[0], FaultyDisks(cluster)
+        disks.restart(node)
+        wait_for(lambda: node.once("MGET", "a:none") and node.once("MGET", "b:none"), what="all groups")
+        before = newest_snapshot(node, "a")
+        disks[node].set("ONLY", ONLY_SNAPSHOTS)
+        disks[node].set("FAIL", 1)
+        node.call("DEL", *fill(node, "a", 150))
+        wait_log(node, "a: no snapshot was taken")
+        disks[node].heal()
+        fill(node, "b", 130)
+        with node.client(TIMEOUT_S) as client:
+            client.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "eu")
+            expect_equal(newest_snapshot(node, "a"), before, "the snapshot of a after that of eu")
+            client.call("LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "b")
+        expect(newest_snapshot(node, "a") > before, "a start would replay the peak of a beside the snapshot of b")
+
+
+@test
 def a_leader_hands_over_while_its_replay_waits_for_another_group() -> None:
     with with_groups(3, "b", ["--snapshot-rate", "0"]) as cluster:
         leader, _, late = cluster.nodes

@@ -16,6 +16,10 @@
 /* The pauses after a request whose snapshot the writes have outrun, and after one that has failed otherwise. */
 #define RETRY_SOON_US 1000000u
 #define RETRY_US 30000000u
+/* Other groups' snapshots wait for so many failed attempts, unless they take at most 1/SMALL_PART of the memory
+ * together. */
+#define FAILURES_AWAITED 2u
+#define SMALL_PART 64u
 
 static void taken_cb(struct replica_snapshot_request *request, enum replica_status status,
                      const struct replica_snapshot_info *info)
@@ -25,6 +29,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
     (void)info;
     p->is_pending = false;
     p->result = status;
+    p->failures = status == REPLICA_OK ? 0 : p->failures + (p->failures <= FAILURES_AWAITED);
     p->bytes = status == REPLICA_OK ? p->next_bytes : p->bytes;
 }
 
@@ -35,7 +40,10 @@ static void request_snapshot(struct restart_peak *p, struct group *group, uint64
     p->others_bytes = others_bytes;
     p->asked_us = group_now_us(group);
     p->result = replica_snapshot_take(group_replica(group), &p->request);
-    p->is_pending = p->result == REPLICA_OK;
+    p->is_pending = true;
+    if (p->result != REPLICA_OK) {
+        taken_cb(&p->request, p->result, NULL);
+    }
 }
 
 /* Returns what a new snapshot of the group saves at a start. */
@@ -81,20 +89,24 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
 
 /* While the other groups' peaks hardly fit, a group begins no snapshot before the most urgent one has ended. A start
  * would have to load it beside those peaks. */
-static void defer_snapshots(const struct restart_peaks *peaks, struct node *node, uint64_t free_bytes)
+static void defer_snapshots(const struct restart_peaks *peaks, struct node *node, uint64_t free_bytes,
+                            uint64_t small_bytes)
 {
     const unsigned n = node_groups(node);
     uint64_t savings[CONFIG_GROUPS_MAX], sum = 0;
     unsigned first = n;
 
     for (unsigned i = 0; i < n; i++) {
-        savings[i] = saving_of(&peaks->groups[i], node_group(node, i));
+        const struct restart_peak *p = &peaks->groups[i];
+        const bool is_awaited = (p->is_pending || p->failures > 0) && p->failures <= FAILURES_AWAITED;
+
+        savings[i] = saving_of(p, node_group(node, i));
         sum += savings[i];
-        first = peaks->groups[i].is_pending && savings[i] > (first != n ? savings[first] : 0) ? i : first;
+        first = is_awaited && savings[i] > (first != n ? savings[first] : 0) ? i : first;
     }
     for (unsigned i = 0; i < n; i++) {
-        replica_snapshots_defer(group_replica(node_group(node, i)),
-                                first != n && i != first && sum - savings[i] > free_bytes / 4 * 3);
+        const bool is_large = peaks->groups[i].now_bytes > small_bytes && sum - savings[i] > free_bytes / 4 * 3;
+        replica_snapshots_defer(group_replica(node_group(node, i)), first != n && i != first && is_large);
     }
 }
 
@@ -112,5 +124,5 @@ void restart_peaks_advance(struct restart_peaks *peaks, struct node *node, const
     }
     const uint64_t free_bytes = node_memory_start_free(memory);
     request_snapshots(peaks, node, free_bytes);
-    defer_snapshots(peaks, node, free_bytes);
+    defer_snapshots(peaks, node, free_bytes, memory->budget.bytes / SMALL_PART / node_groups(node));
 }

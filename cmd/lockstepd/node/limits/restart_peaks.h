@@ -25,6 +25,7 @@ struct restart_peaks {
         uint64_t next_bytes;   /* the peak since the pending request */
         uint64_t others_bytes; /* the sum of the other groups' peaks at the last request */
         uint64_t asked_us;     /* the time of the last request, or 0 */
+        unsigned failures;     /* the attempts that have failed in a row, up to a bound */
         bool is_pending;
         enum replica_status result; /* of the last request */
         struct replica_snapshot_request request;

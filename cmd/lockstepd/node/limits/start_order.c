@@ -7,8 +7,10 @@
 #include "cmd/lockstepd/node/node.h"
 #include "store/growth.h"
 
-/* The groups that are ahead may together add this part of the memory. The default limit leaves more than that free. */
+/* The groups that are ahead may together add this part of the memory. The default limit leaves more than that free.
+ * With overcommit, the data of one group may leave little more than the second part. */
 #define AHEAD_PART 8u
+#define AHEAD_PART_OVERCOMMITTED 64u
 /* Snapshots load at once if all data then takes this part of the memory. Loaded data may be twice as large. */
 #define TOGETHER_PART 2u
 /* A group that has applied nothing for this many election timeouts may have no majority, so the others go on. */
@@ -145,7 +147,8 @@ void start_order_advance(struct start_order *order, struct node *node, struct no
         all[i].is_blocked = lacks_memory(&order->groups[i], &all[i], first != &all[i] ? first : NULL, memory);
     }
     const struct position *earliest = find_earliest(all, n, true);
-    const uint64_t ahead_bytes = memory->budget.bytes / AHEAD_PART / (n - 1);
+    const uint64_t part = node_memory_is_overcommitted(memory) ? AHEAD_PART_OVERCOMMITTED : AHEAD_PART;
+    const uint64_t ahead_bytes = memory->budget.bytes / part / (n - 1);
     for (unsigned i = 0; i < n; i++) {
         const struct position *p = &all[i];
         const bool is_ahead = earliest != NULL && earliest != p && !order->groups[i].has_caught_up;
