@@ -528,6 +528,38 @@ START_TEST(transaction_with_a_query_passes_a_trial_by)
 }
 END_TEST
 
+START_TEST(the_peak_of_a_copy_includes_its_postings)
+{
+    const struct iovec argv[] = {arg_of("copy"), arg_of("source"), arg_of("k0")};
+    const struct store_request copy = {.command = store_command_find("copy", 4), .argv = argv, .argc = 3};
+    const struct store_measure measure = {.free_bytes = UINT64_MAX, .most_bytes = UINT64_MAX};
+    struct store_scripts *scripts = store_scripts_new(probe.store, &(struct store_script_host){.ask = go_on_cb});
+    struct reply_record replies;
+    struct store_batch batch;
+    char words[3000] = "";
+
+    for (unsigned i = 0; i < 500; i++) {
+        append_text(words, sizeof words, "w%u,", i);
+    }
+    say(&probe, "HSET source t %s", words);
+    for (unsigned i = 0; i < 20; i++) {
+        ck_assert_str_eq(say(&probe, "FT.CREATE i%u PREFIX 1 k SCHEMA t TEXT", i), "+OK");
+        say(&probe, "FT.SEARCH i%u * LIMIT 0 0", i); /* builds the index */
+    }
+    reply_record_init(&replies);
+    store_batch_init(&batch, PROBE_BATCH_BYTES_MAX);
+    store_speculation_begin(scripts, &(struct store_speculation){.time_ms = probe.time_ms, .level = probe.level});
+    ck_assert_int_eq(store_speculation_measure(scripts, &copy, &measure, &batch, &replies), STORE_SPECULATION_LOGGED);
+    const uint64_t postings = store_speculation_growth(scripts).bytes - strlen(words);
+    ck_assert_uint_gt(postings, 10 * strlen(words));
+    ck_assert_uint_ge(store_speculation_peak(scripts), postings);
+    store_speculation_end(scripts);
+    store_scripts_free(scripts);
+    reply_record_fini(&replies);
+    store_batch_fini(&batch);
+}
+END_TEST
+
 START_TEST(all_kernels_give_the_bits_of_a_scalar_sum)
 {
     const enum search_metric metric = _i == 0 ? SEARCH_L2 : SEARCH_IP;
@@ -613,6 +645,7 @@ int main(void)
     tcase_add_test(tcase, partial_result_says_which_keys_it_lacks);
     tcase_add_test(tcase, documents_are_deleted_in_name_order);
     tcase_add_test(tcase, transaction_with_a_query_passes_a_trial_by);
+    tcase_add_test(tcase, the_peak_of_a_copy_includes_its_postings);
     tcase_add_loop_test(tcase, all_kernels_give_the_bits_of_a_scalar_sum, 0, 2);
     tcase_add_test(tcase, formats_are_pinned);
     suite_add_tcase(suite, tcase);
