@@ -101,6 +101,12 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
     return refusal_of(*in, error);
 }
 
+static bool awaits_allowance(struct executor *ex, const struct exec_request *request)
+{
+    queue_keep_requests(request->session); /* it may be held back after its client has gone */
+    return request->history.is_held_back && !allowance_is_raised(ex);
+}
+
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     union substitute substitute;
@@ -121,11 +127,8 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     if (park_reason != EXEC_UNDECIDED) {
         return park_reason;
     }
-    if (ex->writes.allowance.bytes != 0) {
-        queue_keep_requests(request->session); /* it may be held back after its client has gone */
-        if (request->history.is_held_back && !allowance_is_raised(ex)) {
-            return EXEC_NOT_READY;
-        }
+    if (ex->writes.allowance.bytes != 0 && awaits_allowance(ex, request)) {
+        return EXEC_NOT_READY;
     }
     admitted.takes_turns = !exec_is_of_node(request);
     const enum error_code error = is_sharded && exec_reach_crosses(request->reach)
