@@ -87,6 +87,14 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
     }
 }
 
+/* True during an attempt, and after a failure until the next is due. That may not be needed any more. */
+static bool is_awaited(const struct restart_peak *p, struct group *group)
+{
+    const bool may_retry = p->failures > 0 && group_now_us(group) < p->asked_us + RETRY_US + RETRY_SOON_US;
+
+    return (p->is_pending || may_retry) && p->failures <= FAILURES_AWAITED;
+}
+
 /* While the other groups' peaks hardly fit, a group begins no snapshot before the most urgent one has ended. A start
  * would have to load it beside those peaks. */
 static void defer_snapshots(const struct restart_peaks *peaks, struct node *node, uint64_t free_bytes,
@@ -98,11 +106,10 @@ static void defer_snapshots(const struct restart_peaks *peaks, struct node *node
 
     for (unsigned i = 0; i < n; i++) {
         const struct restart_peak *p = &peaks->groups[i];
-        const bool is_awaited = (p->is_pending || p->failures > 0) && p->failures <= FAILURES_AWAITED;
 
         savings[i] = saving_of(p, node_group(node, i));
         sum += savings[i];
-        first = is_awaited && savings[i] > (first != n ? savings[first] : 0) ? i : first;
+        first = is_awaited(p, node_group(node, i)) && savings[i] > (first != n ? savings[first] : 0) ? i : first;
     }
     for (unsigned i = 0; i < n; i++) {
         const bool is_large = peaks->groups[i].now_bytes > small_bytes && sum - savings[i] > free_bytes / 4 * 3;
