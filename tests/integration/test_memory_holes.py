@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from cgroups import memory_cgroups
 from cluster import Cluster, Node, RespError, wait_for
 from harness import expect_equal, test
+from shards import ShardedCluster
 from test_memory import MIB
 from test_memory_account import Command, limited
 from test_memory_limit import exchange
@@ -96,10 +97,10 @@ def a_replay_does_not_add_up_the_holes_of_its_entries() -> None:
             execute(leader, transaction(holes(.48 * limit, size)))
 
 
-def interleave_hashes(node: Node, total: float) -> None:
+def interleave_hashes(node: Node, total: float, prefix: str = "") -> None:
     """Fills fifteen hashes, so that each page has elements of all of them."""
     for first in itertools.count(step=900):
-        execute(node, [("HSET", f"h{i % 15}", *(word for f in range(6) for word in (6 * i + f, "v" * 500)))
+        execute(node, [("HSET", f"{prefix}h{i % 15}", *(word for f in range(6) for word in (6 * i + f, "v" * 500)))
                        for i in range(first, first + 900)])
         if int(node.info("memory")["used_memory"]) > total:
             return
@@ -138,6 +139,32 @@ def a_copy_gets_the_memory_of_deleted_collections_that_the_snapshot_of_a_followe
         leader.call(*DELETE_MOST)
         wait_for(lambda: leader.once("COPY", "source", "copy") == 1, what="the copy")
         follower.process.resume()
+        cluster.wait_converged()
+
+
+@test
+def a_transaction_across_shards_gets_the_memory_that_the_snapshot_of_a_follower_keeps() -> None:
+    need_killing_limits()
+    cluster = ShardedCluster((3, 1), flags=["--maxmemory", "4gb", "--snapshot-rate", "1mb", "--election-timeout-ms", "3000"])
+    with memory_cgroups([256] * 3) as wrapper:
+        limited(cluster.first, wrapper)
+        with cluster:
+            leader, follower = cluster.first.leader(), cluster.first.followers()[0]
+            tag, other = "{%s}" % cluster.key_in(cluster.first), cluster.key_in(cluster.shards[1])
+            leader.call("CONFIG", "SET", "snapshot-log-size", 0)
+            execute(leader, [("ZADD", tag + "s", *(word for i in range(n, n + 100) for word in (i, f"{i:01000}")))
+                             for n in range(0, 47000, 100)])
+            interleave_hashes(leader, 204 * MIB, tag)
+            cluster.first.wait_converged()
+            begin_snapshot(follower)
+            follower.process.pause()
+            leader.call("DEL", *(tag + key for key in DELETE_HASHES[1:]))
+            union = transaction([("ZUNIONSTORE", tag + "d", 2, tag + "s", tag + "no", "WEIGHTS", 2, 1), ("SET", other, 1)])
+            with leader.client() as client:
+                wait_for(lambda: client.pipeline(union)[-1] == [47000, "OK"], what="the transaction")
+            follower.process.resume()
+            cluster.first.wait_converged()
+            follower.check_alive()
 
 
 @test

@@ -38,8 +38,7 @@ bool allowance_is_raised(struct executor *ex);
 /* Returns true, once, if the allowance has fallen below what was admitted. Writes that are still queued must then be
  * admitted again: the other groups can't see them, and have taken that memory. */
 bool allowance_take_overdraft(struct executor *ex);
-/* Call it when a write is refused, or needs no speculation any more, so that other groups don't wait for it any longer.
- */
+/* Call it when a write is refused, or needs no speculation any more, so that other groups stop waiting for it. */
 void allowance_forget(struct executor *ex, const struct exec_request *write);
 
 #endif

@@ -522,6 +522,7 @@ static void run_main(void *ctx)
     store_batch_init(&effects,
                      s->speculation.level >= LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
     const bool has_run = is_round || speculate(ex, batch, &effects);
+    const uint64_t peak = store_speculation_peak(s->engine); /* a round runs further speculations */
     if (has_run && (is_round || batch->lane != NULL)) {
         rounds_fill(ex, &effects);
     }
@@ -529,8 +530,8 @@ static void run_main(void *ctx)
         store_batch_seal(&effects, s->speculation.time_ms, s->speculation.level, &batch->effects,
                          &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
-    } else if (!batch->is_shared && batch->lane == NULL) {
-        store_entry_set_peak(batch->effects, store_speculation_peak(s->engine));
+    } else if (!is_round) {
+        store_entry_set_peak(batch->effects, peak);
     }
 }
 
