@@ -169,7 +169,7 @@ def a_transaction_across_shards_gets_the_memory_that_the_snapshot_of_a_follower_
 
 @test
 def a_snapshot_outlasts_a_small_result_of_a_large_collection() -> None:
-    """Its source says that the result may not fit beside the snapshot, but the leader has measured it."""
+    """A result as large as its source would not fit beside the snapshot."""
     with surviving_cluster(1, 256, flags=["--maxmemory", "4gb", "--snapshot-rate", "1mb"]) as cluster:
         node = cluster.leader()
         execute(node, [("SADD", "large", *(f"{n}:{i:0500}" for i in range(1000))) for n in range(120)])

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/util/account.h"
 #include "store/address_space.h"
 #include "store/arg.h"
+#include "store/entry/format.h"
 #include "store/keyspace/state.h"
 #include "store/search.h"
 #include "tests/unit/snapshot_probe.h"
@@ -507,6 +508,43 @@ START_TEST(a_snapshot_gives_way_to_the_peak_that_the_leader_has_measured)
 }
 END_TEST
 
+static struct iovec tick_with_peak(unsigned level, uint64_t bytes)
+{
+    struct store_batch batch;
+    struct iovec entry;
+
+    store_batch_init(&batch, MIB);
+    ck_assert_int_eq(store_batch_seal(&batch, 1, level, &entry.iov_base, &entry.iov_len), STORE_OK);
+    store_entry_set_peak(entry.iov_base, bytes);
+    ck_assert_int_eq(store_entry_check(entry.iov_base, entry.iov_len), STORE_OK);
+    return entry;
+}
+
+START_TEST(a_peak_is_rounded_up_by_at_most_a_quarter)
+{
+    for (uint64_t bytes = 0; bytes < (uint64_t)1 << 44; bytes += bytes / 7 + 1) {
+        const struct iovec entry = tick_with_peak(LEVEL_PEAKS, bytes);
+        const uint64_t noted = entry_peak_bytes(entry_header_load(entry.iov_base).peak);
+
+        ck_assert(noted != 0 && noted >= bytes && noted <= bytes + bytes / 4 + 8);
+        free(entry.iov_base);
+    }
+}
+END_TEST
+
+/* Older versions read that byte as a part of the level, and would stop. */
+START_TEST(an_entry_of_an_older_level_has_no_peak)
+{
+    const struct iovec entry = tick_with_peak(LEVEL_PEAKS - 1, MIB);
+    uint8_t *bytes = entry.iov_base;
+
+    ck_assert_uint_eq(bytes[3], 0);
+    bytes[3] = 1;
+    ck_assert_int_eq(store_entry_check(bytes, entry.iov_len), STORE_VERSION);
+    free(bytes);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("compaction");
@@ -524,6 +562,8 @@ int main(void)
     tcase_add_loop_test(tests, a_snapshot_gives_way_to_a_known_size_but_not_to_a_worst_case, 0, 2);
     tcase_add_test(tests, a_snapshot_gives_way_to_many_small_writes);
     tcase_add_loop_test(tests, a_snapshot_gives_way_to_the_peak_that_the_leader_has_measured, 0, 3);
+    tcase_add_test(tests, a_peak_is_rounded_up_by_at_most_a_quarter);
+    tcase_add_test(tests, an_entry_of_an_older_level_has_no_peak);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_leaves_a_sixteenth_of_the_memory_free);
     tcase_add_test(tests, one_entry_keeps_at_most_the_free_memory_in_strings);
