@@ -252,7 +252,7 @@ struct store_footprint {
     uint64_t bytes;          /* the memory taken from the system, including holes */
     uint64_t overhead_bytes; /* what live blocks take beyond store_memory: indexes, rounding, spare capacity */
     uint64_t spare_bytes;    /* the part of `bytes` that is released when data needs the memory */
-    uint64_t pinned_bytes;   /* what overhead_bytes has grown by since a running snapshot began. That may keep it */
+    uint64_t pinned_bytes;   /* about what a running snapshot keeps: the growth of overhead_bytes since it began */
     uint64_t deleted_bytes;  /* the part of pinned_bytes by which the data has shrunk since then */
     bool has_garbage;        /* the sizes may include deleted data not yet freed, or a half-applied entry */
 };

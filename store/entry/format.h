@@ -20,7 +20,7 @@
 #define ENTRY_IS_COMPRESSED 8u
 /* The limit on the plain bytes of an entry's compressed arguments together, since compression can't pause. */
 #define ENTRY_COMPRESSIBLE_BYTES ((size_t)8 * 1024 * 1024)
-/* A higher entry_header.peak means no more than this one. */
+/* A higher entry_header.peak is read as this one. */
 #define ENTRY_PEAK_MAX 200u
 
 #define RECORD_HEADER_BYTES 12u

@@ -203,7 +203,8 @@ static bool lead(struct growth_notices *notices, const struct view *views, unsig
 
 /* Returns the allowance of group `i`, or 0 without overcommit. It falls at once. It rises only with a notice: nothing
  * else shows what the other groups have in flight. So that no write has to wait, it is renewed when half of the present
- * part is left, or in an idle group a quarter. The least part keeps a full cache going, and a new leader. */
+ * part is left, or in an idle group a quarter. The least part keeps a full cache going. A new leader
+ * begins with it. */
 static uint64_t allow(struct notice_writer *w, const struct view *views, unsigned n, unsigned i,
                       const struct overcommit *overcommit)
 {

@@ -87,7 +87,7 @@ static void request_snapshots(struct restart_peaks *peaks, struct node *node, ui
     }
 }
 
-/* True during an attempt, and after a failure until the next is due. That may not be needed any more. */
+/* True during an attempt, and after a failure until the retry is due. No longer, since the retry may never come. */
 static bool is_awaited(const struct restart_peak *p, struct group *group)
 {
     const bool may_retry = p->failures > 0 && group_now_us(group) < p->asked_us + RETRY_US + RETRY_SOON_US;

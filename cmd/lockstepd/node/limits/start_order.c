@@ -15,8 +15,7 @@
 #define TOGETHER_PART 2u
 /* A group that has applied nothing for this many election timeouts may have no majority, so the others go on. */
 #define IDLE_TIMEOUTS 2u
-/* A load that would leave less than MARGIN_BYTES waits for other groups to free memory, until none has for FREEING_US.
- */
+/* A load that would leave less than this waits while other groups free memory, and for FREEING_US after that. */
 #define MARGIN_BYTES ((uint64_t)4 * 1024 * 1024)
 #define FREEING_US 5000000u
 
